@@ -23,6 +23,7 @@ export const clusterless: Cluster = {
   podsByMachine: async () => new Map(),
   podsWithOwners: async () => [],
   missingForOwners: async () => [],
+  failedDaemonPods: async () => [],
   evict: noCluster,
   workloadSizes: async () => new Map(),
   replicas: async () => new Map(),

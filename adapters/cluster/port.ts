@@ -45,6 +45,8 @@ export interface Cluster {
   podsWithOwners(machine: string, signal?: AbortSignal): Promise<OwnedPod[]>;
   /** The permissions that `podsWithOwners` lacks, such as `get replicasets.apps`. */
   missingForOwners(signal?: AbortSignal): Promise<string[]>;
+  /** The DaemonSet pods on the Node that are in the phase Failed, and are not being deleted. */
+  failedDaemonPods(machine: string, signal?: AbortSignal): Promise<PodIdentity[]>;
   /** Asks the eviction API once, and does not wait for the pod to end. Returns why the pod stays, if it does. Safe to repeat. */
   evict(machine: string, pod: PodIdentity, signal?: AbortSignal): Promise<string | undefined>;
   /**

@@ -3,6 +3,7 @@ import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { hardwareOf } from "../shared/fleet/drills.ts";
 import { previewDrill } from "../shared/previews/power.ts";
+import type { Agents } from "../shared/rules/journals.ts";
 import { probeWhileOff, proveAlive, requireSignOfLife } from "../shared/steps/alive.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { finishRestart, takingDown } from "../shared/steps/bring-back.ts";
@@ -13,6 +14,7 @@ import { stayOff } from "../shared/steps/power.ts";
 import { noteBefore, proveReturned } from "../shared/steps/service.ts";
 import { noteSleep } from "../shared/steps/sleeper.ts";
 import { switchOn } from "../shared/steps/switch-on.ts";
+import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
 import { uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 import { wakeFirst } from "../shared/steps/wake-first.ts";
 import { requireWayToSwitchOff } from "../shared/steps/wake-only.ts";
@@ -21,7 +23,7 @@ import { measureBmcSpeed } from "./steps/drill/bmc-speed.ts";
 import { calibrate, withoutUnsentReboot } from "./steps/drill/calibrate.ts";
 import { contradictedOff } from "./steps/drill/contradicted-off.ts";
 import { proveOutlets, type Shown, switchOffForDrill } from "./steps/drill/drilled-outlets.ts";
-import { type Forced, forcedCycle, whyPodsStay, withForcedBoot } from "./steps/drill/forced-cycle.ts";
+import { type Forced, forcedCycle, untilImagesAreWritten, whyPodsStay, withForcedBoot } from "./steps/drill/forced-cycle.ts";
 import { contradictedLink, noteOnlineHosts } from "./steps/drill/host-link.ts";
 
 /**
@@ -69,14 +71,16 @@ export default defineRunbook(
     const sleep = await noteSleep(machine, initialStep, ports);
     const step = await wakeFirst(event, sleep, initialStep, ports);
 
+    const agents = await noteLastAgents(machine, step, ports);
     const podsLeft = await drainForDrill(machine, Boolean(sleep), step, ports);
     const { measured, shown } = await gracefulCycle(machine, agreed, step, ports);
     const graceful = { run: step.self.run, hardware, ...measured };
-    const { forced, untested } = await testForcedPowerOff(machine, agreed, { graceful, podsLeft, shown }, step, ports);
+    const { expected, forced, untested } = await testForcedPowerOff(machine, agreed, { agents, graceful, podsLeft, shown }, step, ports);
 
     const failure = [shown, forced].find((result) => result instanceof TerminalError);
     if (!failure) await calibrate(machine, event.data.manualReboot === true, step, ports);
-    await uncordonWhenBack(machine, {}, step, ports);
+    // After a failure the machine may not have restarted, so its pods may be the old ones.
+    await uncordonWhenBack(machine, failure ? inAnyBoot(Object.keys(expected)) : expected, step, ports);
     const passed = await startGuests(machine, "Passed", step, ports);
     if (failure) throw failure;
 
@@ -135,6 +139,7 @@ async function gracefulCycle(
 
 /** What the drain and the graceful power cycle have found. */
 interface FirstCycle {
+  readonly agents: Agents;
   readonly graceful: Omit<Drill, "at">;
   readonly podsLeft: readonly string[];
   readonly shown: Shown;
@@ -147,14 +152,15 @@ interface FirstCycle {
 async function testForcedPowerOff(
   machine: string,
   { forceOff, outlets, whyNot }: Agreed,
-  { graceful, podsLeft, shown }: FirstCycle,
+  { agents, graceful, podsLeft, shown }: FirstCycle,
   step: Step,
   ports: Ports,
-): Promise<{ readonly forced: Forced | undefined; readonly untested: string | null }> {
+): Promise<{ readonly expected: Agents; readonly forced: Forced | undefined; readonly untested: string | null }> {
   const spared = forceOff === "if-safe" ? await whyPodsStay(machine, podsLeft, step, ports) : null;
   const isForced = forceOff && spared === null && !(shown instanceof TerminalError);
+  const expected = isForced ? await untilImagesAreWritten(machine, agents, step, ports) : agents;
   const forced = isForced ? await forcedCycle(machine, outlets, graceful, step, ports) : undefined;
-  return { forced, untested: forced === "found-off" ? "somebody else powered it off first" : (whyNot ?? spared) };
+  return { expected, forced, untested: forced === "found-off" ? "somebody else powered it off first" : (whyNot ?? spared) };
 }
 
 /** Stores the result together with what the drill has covered, because later runs rely only on what was tested. */

@@ -1,6 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { ActVerb } from "#events";
 import { install, limitJoin, type Starting, type Surroundings, start } from "./boot.ts";
+import { failAtShutdown, lacksCni } from "./failed-pods.ts";
 import { healthyBmc, healthyHost } from "./faults.ts";
 import { applyAtBoot, createFakeFirmware } from "./firmware.ts";
 import { createFakeGpus } from "./gpus.ts";
@@ -76,8 +77,8 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const serves = (now = timeline.now()) => reaches(now) && mode === "running";
   const reports = (now: number) =>
     hasTalos && serves(now) && !stuck && boot.allowsKubelet() && !sickness.of("dead-kubelet") && !sickness.of("waits-for-time");
-  const isReady = (now: number) =>
-    reports(now) && now >= upAt + host.readyMs && notReadyOf(machine, now) === undefined && around.networked();
+  const isNetworked = (now: number) => around.networked() && !lacksCni(machine.pods, now);
+  const isReady = (now: number) => reports(now) && now >= upAt + host.readyMs && notReadyOf(machine, now) === undefined && isNetworked(now);
   /** Records when the machine was last up, and in which boot, before something changes. */
   const note = (now = timeline.now()) => {
     if (!serves(now)) return;
@@ -293,11 +294,13 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       advance();
       if (power !== "on" || hung || timeline.now() < upAt) return;
       system.stage = "shutting-down";
+      failAtShutdown(machine.pods, timeline.now());
       if (!getsStuck()) machine.press("off", host.shutdownMs, ours);
     },
     goDown(ending, before) {
       noteInterruption("was shut down or rebooted");
       etcd.asked(name, `${name} was told to go down`);
+      failAtShutdown(machine.pods, timeline.now());
       if (getsStuck()) return;
       starting.later(teardownMs, () => {
         before?.();

@@ -16,6 +16,7 @@ import { createFakeCertificates } from "./cluster-certificates.ts";
 import { drainFake, nameOf, previewFakeDrain } from "./cluster-drain.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import { createFakeOwners } from "./evictions.ts";
+import { phaseAfterShutdown } from "./failed-pods.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
 import { type FakeMachine, isDetaching, isEvictedByTaint, staysAttached } from "./machine.ts";
 import { placedPod, podView } from "./pod-view.ts";
@@ -57,11 +58,15 @@ export function createFakeCluster(options: {
     const machine = of(name, "read pods");
     machine.power();
     updateEvicted();
-    return machine.pods.map((pod) => ({
-      ...podView(pod),
-      ...(isEvictedByTaint(machine, pod) && { deleting: true }),
-      ...(pod.daemonSet && !pod.notReady && (machine.isReady() ? { ready: true } : { wasReady: true })),
-    }));
+    return machine.pods.map((pod) => {
+      const phase = phaseAfterShutdown(pod, clock.mono());
+      if (phase) return { ...podView(pod), phase };
+      return {
+        ...podView(pod),
+        ...(isEvictedByTaint(machine, pod) && { deleting: true }),
+        ...(pod.daemonSet && !pod.notReady && (machine.isReady() ? { ready: true } : { wasReady: true })),
+      };
+    });
   };
   const watchers = new Set<(picture: Picture) => void>();
   let shown: Picture = { reachable: false, nodes: [], changed: [] };

@@ -4,10 +4,11 @@ import type { Clock } from "#events";
 import { fatesOf, reasonsOf } from "../recovery/rules/fates.ts";
 import type { MachineRestrictions } from "../shared/fleet/restrictions.ts";
 import type { Evictions } from "../shared/ports/evictions.ts";
+import { phaseAfterShutdown, replaceIfFailed } from "./failed-pods.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
 
-type FakeOwners = Pick<Cluster, "evict" | "missingForOwners" | "podsWithOwners"> & { updateEvicted(): void };
+type FakeOwners = Pick<Cluster, "evict" | "failedDaemonPods" | "missingForOwners" | "podsWithOwners"> & { updateEvicted(): void };
 
 const uidOf = ({ name, namespace = "default" }: FakePod): string => `uid-${namespace}-${name}`;
 
@@ -49,9 +50,15 @@ export function createFakeOwners(
         ...(pod.risk === "pinned" && { hasOneNode: true }),
       })),
     missingForOwners: async () => (api.hidesOwners ? ["get replicasets.apps", "get deployments.apps"] : []),
+    failedDaemonPods: async (name) =>
+      of(name, "read pods")
+        .pods.filter((pod) => phaseAfterShutdown(pod, clock.mono()) === "Failed")
+        .map((pod) => ({ name: pod.name, namespace: pod.namespace ?? "default", uid: uidOf(pod) })),
     async evict(name, { uid }) {
       const machine = of(name, "evict a pod");
       const pod = machine.pods.find((one) => uidOf(one) === uid && !one.evicted);
+      // No disruption budget protects a Failed pod.
+      if (pod && replaceIfFailed(pod, clock.mono())) return undefined;
       if (pod?.blockedBy !== undefined) return `PodDisruptionBudget ${pod.blockedBy}`;
       // Mark a copy as evicted. The fake scheduler tracks pods by object identity, so it binds the original again as the replacement.
       machine.pods = machine.pods.map((one) => (one === pod ? { ...one, evicted: true } : one));

@@ -207,6 +207,11 @@ export interface FakePod {
   readonly namespace?: string;
   readonly owner?: string;
   readonly daemonSet?: boolean;
+  /**
+   * A shutdown leaves this DaemonSet pod Failed, until it is evicted or `backoffMs` has passed. Each further shutdown doubles the backoff, up
+   * to 15 minutes. With `isCni`, the Node is not Ready after its boot until the pod runs again.
+   */
+  readonly failsAtShutdown?: { readonly backoffMs: number; readonly isCni?: boolean };
   /** The pod is not Ready although its Node is. A GPU pod then counts as crashed. */
   readonly notReady?: boolean;
   readonly mirror?: boolean;

@@ -67,3 +67,12 @@ test.each([
 ])("%s is rejected because it %s", (file, why, source) => {
   expect(findLayerErrors(file, source)).toEqual([expect.stringContaining(why)]);
 });
+
+test.each([
+  'import { uncordonUnchecked as release } from "../../shared/steps/uncordon.ts";',
+  'import { uncordon as release } from "../../shared/steps/public-service.ts";',
+  "await ports.cluster.uncordon(machine, step.self, signal);",
+  "const { uncordon: release } = ports.cluster;",
+])("a third way to uncordon is rejected: %s", (source) => {
+  expect(findLayerErrors("functions/power/steps/new.ts", source)).toEqual([expect.stringContaining("Use removeOwnCordon")]);
+});

@@ -175,7 +175,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       if (!isSleep(sent)) return undefined;
       const { facts, node, pods, volumes } = world.machine(sent.machine);
       if (facts.pool !== "gpu" || !node.unschedulable) return `${sent.machine} is put to sleep, but is no cordoned machine of the pool`;
-      const held = [...pods.map(({ name }) => name), ...volumes];
+      const held = [...pods.filter(({ daemonSet }) => !daemonSet).map(({ name }) => name), ...volumes];
       return held.length > 0 ? `${sent.machine} is put to sleep with ${held.join(", ")}` : undefined;
     },
 

@@ -7,6 +7,7 @@ import type { History } from "./simulation.ts";
 
 /** The histories of lower seeds stay as they are. */
 const firstWithEvictions = 7_000_000;
+const firstWithFailedPods = 11_000_000;
 
 export const needsFence = "no pod with a claim is moved without a fence";
 
@@ -44,6 +45,14 @@ export const forEvictions = {
     happen: ({ world }, { machine }) => runDeployments(world.machine(machine)),
     tell: ({ machine }) => `a stateless pod and one with a claim start on ${machine}, if that takes pods`,
   },
+  "a DaemonSet fails at every shutdown": {
+    weight: 0,
+    happen({ world }, { machine }) {
+      const failsAtShutdown = { backoffMs: 15 * 60_000 };
+      world.machine(machine).pods.push({ name: `agent-of-${machine}`, owner: "DaemonSet/agent", daemonSet: true, failsAtShutdown });
+    },
+    tell: ({ machine }) => `a DaemonSet starts on ${machine}, whose pod stays Failed for 15 minutes after a shutdown`,
+  },
   "a Deployment fits only here": {
     weight: 0,
     happen({ world }, { machine }) {
@@ -70,6 +79,8 @@ export function withEvictions(history: History): History {
       { ...about, at, what: failures[dice(failures.length)] ?? "hangs" },
     ];
   });
+  if (seed >= firstWithFailedPods)
+    more.push({ at: 60, what: "a DaemonSet fails at every shutdown", machine: `worker-${1 + dice(machines - 3)}`, lasts: 0, nth: 0 });
   // At a slower pace, Lightsout does not see a lease become late.
   return { ...history, evicts: true, pace: "leases", happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }

@@ -22,7 +22,7 @@ import type { KubeconfigSource } from "./kubeconfig.ts";
 import { approveServing, readServingRequests } from "./kubelet-certificates.ts";
 import { cordon, type NodeAccess, readNode, uncordon } from "./nodes.ts";
 import { readObjects } from "./objects.ts";
-import { missingForOwners, readOwnedPods } from "./owners.ts";
+import { missingForOwners, readFailedDaemonPods, readOwnedPods } from "./owners.ts";
 import { type Permission, review } from "./permissions.ts";
 import { LEASES, startPicture } from "./picture.ts";
 import { countReplicas, podView, readPods, readWorkloadSizes } from "./pods.ts";
@@ -137,6 +137,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     podsByMachine: (signal) => readPodsByMachine(access, machineOf, signal),
     podsWithOwners: (machine, signal) => readOwnedPods(access, machine, signal),
     missingForOwners: (signal) => missingForOwners(client, signal),
+    failedDaemonPods: (machine, signal) => readFailedDaemonPods(access, machine, signal),
     evict: async (machine, pod, signal) => (await evict(access, machine, pod, signal))?.why,
     workloadSizes: (workloads, signal) => readWorkloadSizes(access, workloads, signal),
     replicas: (workloads, signal, only) => countReplicas(access, workloads, signal, only && access.nodeOf(only.readyWithout)),

@@ -1,5 +1,5 @@
 import { filterAsync, forEachConcurrently } from "#events";
-import type { OwnedPod } from "../port.ts";
+import type { OwnedPod, PodIdentity } from "../port.ts";
 import type { KubeClient } from "./client.ts";
 import { refusal } from "./failures.ts";
 import { jobPolicyOf } from "./job-policy.ts";
@@ -95,6 +95,16 @@ export async function readOwnedPods(access: NodeAccess, machine: string, signal?
       ...(hasOneNode(pod, owners.replicaSet) && { hasOneNode: true }),
     };
   });
+}
+
+/** Implements `Cluster.failedDaemonPods`. */
+export async function readFailedDaemonPods({ client, nodeOf }: NodeAccess, machine: string, signal?: AbortSignal): Promise<PodIdentity[]> {
+  const query = new URLSearchParams({ fieldSelector: `spec.nodeName=${nodeOf(machine)},status.phase=Failed` });
+  const { items } = await client.list({ target: machine, signal, path: `/api/v1/pods?${query}`, operation: "list failed pods" });
+  return items
+    .flatMap((pod) => podRead(pod, new Set()) ?? [])
+    .filter(({ daemonSet, deleting, phase }) => daemonSet && !deleting && phase === "Failed")
+    .map(({ name, namespace, uid }) => ({ name, namespace, uid }));
 }
 
 /** Implements `Cluster.missingForOwners`. */

@@ -50,10 +50,12 @@ export function createPodsProbe(
     const replicas = isOverdue ? await cluster.replicas(absent, signal) : undefined;
 
     const names = missing.filter((name) => replicas?.get(name) !== 0).map(shortName);
+    const failed = pods.filter((pod) => pod.phase === "Failed" && missing.includes(workloadOf(pod))).map(({ name }) => name);
     const reasons = [
       node?.ready !== "true" && "its Node is not Ready",
       taint !== undefined && `its Node still has the startup taint ${taint}`,
       names.length > 0 && `the ${names.length > 1 ? `DaemonSets ${listed(names)} are` : `DaemonSet ${names[0]} is`} not ready on it yet`,
+      failed.length > 0 && `Kubernetes has not replaced the Failed ${failed.length > 1 ? "pods" : "pod"} ${listed(failed)}`,
     ];
     return reasons.filter(Boolean).join(", and ") || null;
   };

@@ -6,6 +6,7 @@ import { type Agents, agentsIn, bootIdIn, systemIn, witnessesIn } from "../rules
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./alive.ts";
 import { clearNextStart } from "./boot.ts";
+import { evictingFailedPods } from "./failed-pods.ts";
 import { finishFence } from "./fence.ts";
 import { startGuests } from "./guests.ts";
 import { cutMains } from "./mains.ts";
@@ -149,7 +150,8 @@ export async function untilBackThenAnew(run: RestartPorts): Promise<Sequel> {
     const node = await ports.cluster.node(machine, signal);
     return node?.ready === "true" && node.bootID !== before;
   };
-  if (await step.until("it is back", isBack, { every: "2s", within: bootTimeout(machine, ports) })) return { is: "anew" };
+  const bootStep = evictingFailedPods(machine, step, ports);
+  if (await bootStep.until("it is back", isBack, { every: "2s", within: bootTimeout(machine, ports) })) return { is: "anew" };
   return { is: "park", why: `${machine} has not come back from its restart` };
 }
 

@@ -4,6 +4,7 @@ import type { Ports } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { createPodsProbe, readyAgents, shortName } from "../probes/takes-pods.ts";
 import { type Agents, agentsStep, noPodsStep } from "../rules/journals.ts";
+import { evictingFailedPods } from "./failed-pods.ts";
 import { untilNoObstacle } from "./steps.ts";
 
 /** Step options that make a plan list DaemonSets by their names. */
@@ -70,7 +71,8 @@ export async function requireTakingPods(
   ports: Ports,
   { isAfterChange = false, isCordoned = true, onFailure }: TakingPodsOptions,
 ): Promise<void> {
-  const why = await untilItTakesPods(machine, before, { within: bootTimeout(machine, ports), isAfterChange }, step, ports);
+  const wait = { within: bootTimeout(machine, ports), isAfterChange };
+  const why = await untilItTakesPods(machine, before, wait, evictingFailedPods(machine, step, ports), ports);
   if (why === null) return;
   const pods = `kubectl get pods -A --field-selector spec.nodeName=${ports.inventory.machine(machine).node}`;
   const reason = `${machine} is up, but cannot run pods: ${why}${isCordoned ? ". It stays cordoned" : ""}`;
@@ -79,6 +81,22 @@ export async function requireTakingPods(
   throw new TerminalError(reason, {
     hint: isCordoned ? `Check \`${pods}\`. When that is fixed: lightsout check ${machine}` : pods,
   });
+}
+
+/**
+ * Waits until a restarted, cordoned machine has started its DaemonSets. A timeout fails nothing, because some pods may be unable to start
+ * before the uncordon.
+ */
+export async function untilAgentsStart(machine: string, before: Agents, step: Step, ports: Ports): Promise<void> {
+  const whyNotReady = createPodsProbe(machine, before, ports, podCreationMs);
+  const haveStarted = async (signal: AbortSignal): Promise<boolean> => {
+    // `before` lacks a DaemonSet that is new, or was being updated.
+    const pods = await ports.cluster.pods(machine, signal);
+    if (pods.some(({ daemonSet, hasClaims, phase }) => daemonSet && !hasClaims && phase === "Pending")) return false;
+    return (await whyNotReady(signal)) === null;
+  };
+  const wait = { every: "5s", within: bootTimeout(machine, ports), expectsTimeout: true, planned: true } as const;
+  await evictingFailedPods(machine, step, ports).until("Wait for the DaemonSets to start", haveStarted, wait);
 }
 
 /** Whether CoreDNS could be scheduled on the Node. It tolerates the control plane taint, but not a site's own taints. */

@@ -22,6 +22,7 @@ import { devicesStep, readySteps, turnStep } from "../rules/journals.ts";
 import { isTooOld } from "../rules/upgrade/kubernetes-path.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";
+import { evictingFailedPods } from "./failed-pods.ts";
 import { approveServing } from "./kubelet-certificates.ts";
 import { stayOffSince } from "./power.ts";
 import { disturbancesOf, lineOf } from "./sleeper.ts";
@@ -248,7 +249,8 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
       !(booted && node.bootID === sleep.bootId) && { bootID: node.bootID, osImage: node.osImage, kubelet: node.kubeletVersion }
     );
   };
-  const ready = await step.until(readySteps.woken, isReady, {
+  const bootStep = evictingFailedPods(machine, step, ports);
+  const ready = await bootStep.until(readySteps.woken, isReady, {
     ...look,
     planned: { bootID: "plan", osImage: sleep.osImage, kubelet: sleep.kubelet },
   });
@@ -273,7 +275,7 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
     const hasAll = node.gpus.allocatable >= gpus && offered >= devices;
     return (hasAll || keepsGpuPodsOff(node)) && { gpus: node.gpus.allocatable, devices: offered };
   };
-  if (await step.until(devicesStep, isWhole, { ...often, planned: { gpus, devices } })) return;
+  if (await bootStep.until(devicesStep, isWhole, { ...often, planned: { gpus, devices } })) return;
   throw failed(`did not report its ${devices > 0 ? `${devices} devices` : `${gpus} GPUs`} in time`, `kubectl describe node ${name}`);
 }
 

@@ -29,6 +29,8 @@ export interface Story extends FakeWorldOptions {
   readonly own?: readonly FunctionSpec[];
   /** Every question gets a no instead of a yes. */
   readonly isRefused?: boolean;
+  /** Changes the ports that the handlers get. */
+  adapt?(ports: Ports): Ports;
   prepare?(stage: Stage): unknown;
 }
 
@@ -74,7 +76,9 @@ export async function play(story: Story, { freezes, hits = [], meanwhile, revise
   const store = createMemoryStore({ clock });
   const sent: Played["sent"][number][] = [];
   const world = createFakeWorld(clock, { ...story, onReached: ({ machine, verb }) => void sent.push({ machine, verb }) });
-  const functions = [...(await loadFunctions(undefined)), ...(story.own ?? [])];
+  const { adapt } = story;
+  const adapted = (spec) => (adapt ? { ...spec, handler: (context) => spec.handler({ ...context, ports: adapt(context.ports) }) } : spec);
+  const functions = [...(await loadFunctions(undefined)), ...(story.own ?? [])].map(adapted);
   const witness = assemble({ store, clock, world, functions });
   const { runs, runtime } = witness.worker;
   const points: string[][] = [];

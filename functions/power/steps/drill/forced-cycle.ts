@@ -14,7 +14,7 @@ import {
 import type { Ports } from "../../../shared/define/define.ts";
 import { whatAnswersOn } from "../../../shared/probes/mains.ts";
 import type { ForceOffWish } from "../../../shared/rules/drill.ts";
-import { forcedPrefix, mayForceSteps } from "../../../shared/rules/journals.ts";
+import { type Agents, forcedPrefix, mayForceSteps } from "../../../shared/rules/journals.ts";
 import { isCutByOutlets, type OutletIds } from "../../../shared/rules/mains.ts";
 import { probeWhileOff, proveAlive } from "../../../shared/steps/alive.ts";
 import { actWhenDrained, cannotReturn } from "../../../shared/steps/drained.ts";
@@ -26,6 +26,7 @@ import { noteBefore, proveReturned } from "../../../shared/steps/service.ts";
 import { outageAttempts, prefixed } from "../../../shared/steps/steps.ts";
 import { askIfSwitchedOff } from "../../../shared/steps/switch-off.ts";
 import { switchOn } from "../../../shared/steps/switch-on.ts";
+import { noteLastAgents, untilAgentsStart } from "../../../shared/steps/takes-pods.ts";
 import { type StorageNodes, whyPodsForbid } from "../../rules/drill/force-off.ts";
 import { contradictedOff } from "./contradicted-off.ts";
 import { proveOutlets } from "./drilled-outlets.ts";
@@ -54,6 +55,23 @@ export function whyPodsStay(machine: string, left: readonly string[], step: Step
   };
   const read = async (signal: AbortSignal) => whyPodsForbid(left.length > 0 ? left : await readPods(signal)) ?? null;
   return step.read(mayForceSteps[2], read, { attempts: outageAttempts });
+}
+
+/** Linux writes cached data after 30 seconds, and looks for such data every 5 seconds. */
+const writebackTime = "40s";
+
+/**
+ * Waits until the images that a fresh boot has pulled are on the disk. containerd does not sync them, so a forced power-off would leave
+ * empty files in an image, which no later boot repairs. Returns the DaemonSets that must start again after the power-off.
+ *
+ * @param agents the DaemonSets that were ready before the boot
+ */
+export async function untilImagesAreWritten(machine: string, agents: Agents, run: Step, ports: Ports): Promise<Agents> {
+  if (ports.cluster.absent) return agents;
+  const step = prefixed(run, forcedPrefix);
+  await untilAgentsStart(machine, agents, step, ports);
+  await step.sleep("Wait until new images are written to disk", writebackTime);
+  return { ...agents, ...(await noteLastAgents(machine, step, ports)) };
 }
 
 /**

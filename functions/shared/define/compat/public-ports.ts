@@ -20,7 +20,7 @@ import type { ManualFences } from "../../ports/manual-fences.ts";
 
 type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick<Port, Added>>;
 
-interface PublicCluster extends Optional<Omit<Cluster, "checks">, "isFencedByCeph" | "removeTerminatingPods" | "services"
+interface PublicCluster extends Optional<Omit<Cluster, "checks">, "isFencedByCeph" | "removeTerminatingPods" | "services" | "failedDaemonPods"
     | "checkAccess" | "previewDrain" | "podsWithOwners" | "missingForOwners" | "evict" | "replicaStates" | "claimedVolumes"
     | "podsAndReplicas" | "desiredReplicas" | "pets" | "workloadSizes" | "podsByMachine"> {
   /** Absent if this cluster cannot run the `checks:` of a pool. They fail then. */

@@ -147,3 +147,16 @@ test("reads how many pods a controller wants, and which pods hold no volume", as
     "nfs",
   ]);
 });
+
+test("the Failed DaemonSet pods of one machine are found and evicted without the permission to delete pods", async () => {
+  const { api, cluster } = await createRack({ gpus: 0 });
+  api.deny("delete", "pods");
+  api.deny("get", "pods");
+  api.addPod({ name: "cni", node: "w1", owner: "DaemonSet", phase: "Failed" });
+  api.addPod({ name: "exporter", node: "w1", owner: "DaemonSet" });
+  api.addPod({ name: "training", node: "w1", owner: "Job", phase: "Failed" });
+  api.addPod({ name: "elsewhere", node: "w2", owner: "DaemonSet", phase: "Failed" });
+  const failed = await cluster.failedDaemonPods("m1");
+  expect(failed).toEqual([{ name: "cni", namespace: "default", uid: api.object("pods", "cni", "default").metadata.uid }]);
+  expect([await cluster.evict("m1", failed[0]), await cluster.failedDaemonPods("m1")]).toEqual([undefined, []]);
+});
