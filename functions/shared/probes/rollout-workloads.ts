@@ -23,7 +23,7 @@ export async function readWorkloads(
 
 /**
  * The workloads with local volumes that a run may evict, because an operator has approved them in the open rollout that started the run.
- * They come from the rollout's journal, so no sender of an event can claim them.
+ * They come from the rollout's journal, and never from the event.
  */
 export async function approvedWorkloads(
   machine: string,
@@ -33,7 +33,11 @@ export async function approvedWorkloads(
   const event = (await childRuns?.openRun?.(run))?.event;
   const rollout = Object.entries(subjects).find(([, subject]) => subject.event.type === event?.type);
   if (!event || !rollout) return [];
-  const [id, { approvalStep, childStep }] = rollout;
+  const [id, { approvalStep, childStep, event: definition }] = rollout;
   const plan = await childRuns?.agreed(event, { function: id, asked: approvalStep, emitted: childStep(machine) });
-  return (plan as RolloutPlan | undefined)?.workloads?.localVolumes?.names ?? [];
+  const names = (plan as RolloutPlan | undefined)?.workloads?.localVolumes?.names;
+  if (!names) return [];
+  // A sender can copy the source and id of a rollout's event, but Lightsout then records the ingress through which the event came.
+  const [first] = (await childRuns?.journalOf?.(run, definition)) ?? [];
+  return first?.is === "started" && first.event.lsdoor === undefined ? names : [];
 }

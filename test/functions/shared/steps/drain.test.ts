@@ -4,7 +4,7 @@ import powerCycle from "#functions/power/power-cycle.ts";
 import powerOff from "#functions/power/power-off.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
 import upgrade from "#functions/upgrade/upgrade.ts";
-import { machine, tellEverywhere } from "../../everywhere.ts";
+import { agreeing, machine, tellEverywhere } from "../../everywhere.ts";
 import { rack, shows, startRig } from "../../rig.ts";
 
 test("a blocked drain shows its reason in lists and in the journal, and its budget is a question of its own", async () => {
@@ -186,5 +186,58 @@ function uncordonOnce(world: FakeWorld): void {
 
 tellEverywhere(
   { spec: powerCycle, where: "with a second drain", data: { machine }, prepare: uncordonOnce, ends: "on", looks: 0, off: 1, on: 1 },
+  [["honest", "crash"]],
+);
+
+const osd = { name: "osd", owner: "Deployment/osd", risk: "pinned" as const };
+
+test("a machine that ends no pods needs no second approval for its pinned pods", async () => {
+  const rig = await startRig({ machines: rack });
+  const box = rig.world.machine("gpu-01");
+  box.pods = [{ name: "web", terminating: true }, osd];
+  const run = await rig.say("power-off-requested", { machine: "gpu-01" });
+  await shows(rig, run, "Stop them and continue?");
+  box.pods[1] = { ...osd, terminating: true };
+  await rig.answer(run, true);
+  expect([await rig.ended(run), box.did.drain]).toEqual(["ok", 2]);
+});
+
+/** The instance manager's budget looks as if it only waited for the pinned pod's volume, but it never allows the eviction. */
+function blockAfterPinnedPod(world: FakeWorld): void {
+  const box = world.machine(machine);
+  const { cluster } = world.ports;
+  const { uncordon } = cluster;
+  const pinned = { ...osd, volumes: ["pvc-1"] };
+  const manager = { name: "manager", owner: "InstanceManager/manager", ofMachine: true, blockedBy: "policy" };
+  box.pods = [pinned, manager];
+  cluster.uncordon = async (...given) => {
+    const whose = await uncordon(...given);
+    if (whose === "ours") box.pods = [pinned, manager];
+    return whose;
+  };
+}
+
+test("an operator's cordon stays for the wait, and the request says which workloads are down", async () => {
+  const rig = await startRig({ machines: rack });
+  const box = rig.world.machine(machine);
+  blockAfterPinnedPod(rig.world);
+  box.node.unschedulable = true;
+  await shows(rig, await rig.say("power-off-requested", { machine }), `Down until ${machine} is uncordoned: default/Deployment/osd.`);
+  expect(box.did.uncordon).toBe(0);
+});
+
+tellEverywhere(
+  {
+    spec: powerOff,
+    where: "with pinned pods that restart for a question",
+    data: { machine },
+    prepare: blockAfterPinnedPod,
+    meanwhile: agreeing,
+    verify: ({ world: { world } }, where) => expect(world.machine(machine).pods, where).toMatchObject([{ name: "manager" }]),
+    ends: "off",
+    looks: 0,
+    off: 1,
+    on: 0,
+  },
   [["honest", "crash"]],
 );

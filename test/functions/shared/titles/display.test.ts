@@ -18,7 +18,9 @@ test("a plan lists the main steps and names the pods of its drain; --guards adds
   expect(await out("power cycle w-1 --plan --guards")).toContain("Find the Node: w-1");
   box.pods.push({ name: "pet", irreplaceable: "pet" });
   const [{ steps }] = (await json("power cycle w-1 --plan")).plan;
-  expect(steps).toContainEqual(expect.objectContaining({ step: "drain", says: "evict default/db-0; cannot move default/pet, so it asks before it stops them" }));
+  expect(steps).toContainEqual(
+    expect.objectContaining({ step: "drain", says: "evict default/db-0; cannot move default/pet, so it asks before it stops them" }),
+  );
 });
 
 test("show hides the bookkeeping of a recovery, JSON keeps the stored names, and why gives the cause once", async () => {
