@@ -86,6 +86,8 @@ export interface RunContext {
   readonly control: Control;
   /** Updates the status that lists show for the run, with its reason and the time of its next check. */
   show(state: RunState): void;
+  /** Call this before an approval request. Throws if the run would be refused after the approval. */
+  checkPlan(): Promise<void>;
 }
 
 /** The state of a run as run lists show it. */

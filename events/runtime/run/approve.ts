@@ -90,6 +90,7 @@ export async function approveStep(
     await memory.record(step, nobody);
     return nobody;
   }
+  await context.checkPlan();
   const { ask, backsOff, kinds = [], needless: test, outlastsEvent, plan, within } = approval;
   let isResolved = false;
   const noteResolution: Needless = async (signal) => {

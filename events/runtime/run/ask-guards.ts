@@ -1,3 +1,4 @@
+import { orderedBy } from "../../bus/chain.ts";
 import type { Act, ActIntent, Guard, Observation } from "../../runs/function.ts";
 import { interruptionOf, sinceBeginning, withValidApprovals } from "../../runs/interruptions.ts";
 import type { Verdict } from "../../runs/journal.ts";
@@ -107,19 +108,15 @@ export async function judge(
   // The expiry comes last, because the approval of any guard's request answers it too.
   if (expired) verdicts.push(expired);
   const held = worst(verdicts);
-  if (repeat && (held?.says ?? "ask") === "ask") return askToRepeat(context, repeat, verdicts);
+  const wouldAsk = held ? held.says === "ask" : repeat;
+  // The reserving guards have not been asked yet, and they refuse an operator's request where an automatic run would wait.
+  if (wouldAsk && orderedBy(context.event) !== undefined) await context.checkPlan();
+  if (repeat && wouldAsk) return askToRepeat(context, repeat, verdicts);
   if (!held) return verdicts;
   const reason = `${held.guard}: ${held.reason}`;
   if (held.says !== "wait") await journal.append({ is: "judged", step, verdicts });
-  if (held.code === standingOrderCode) throw new GuardRefusal(held.reason, false);
-  if (held.code === needlessCode) throw new RefusedError(held.reason, { code: needlessCode });
-  if (held.says === "refuse") throw new GuardRefusal(`the request to ${actText(act)} was refused by ${reason}`, held.quarantine ?? false);
-  if (held.says === "observe") {
-    const planned = await runtime.planActs?.(spec.id, act.machine, journal.entries);
-    const would = `would ${planned ?? `run ${spec.acts.join(", ")} on ${act.machine}`}`;
-    const what = intent.first ? would : `stopped before it would ${actText(act)}`;
-    throw new RunEnd({ kind: "finish", status: "observed", reason: `${what}; ${held.reason}` });
-  }
+  const end = await endByVerdict(context, intent, held);
+  if (end) throw end;
   if (held.says === "ask") {
     if (await skipInsteadOfAsking(context, step, act.whyNotAsk)) return undefined;
     const plan = {
@@ -149,6 +146,19 @@ export async function judge(
   context.show({ status: "waiting", reason, guard, behind, step, nextWake: runtime.clock.now() + pause });
   await control.wait(pause);
   return undefined;
+}
+
+/** The error with which this verdict ends the run; `undefined` if the run waits or asks. */
+export async function endByVerdict({ journal, runtime, spec }: RunContext, intent: ActIntent, held: Verdict): Promise<Error | undefined> {
+  const { code, guard, quarantine = false, reason, says } = held;
+  if (code === standingOrderCode) return new GuardRefusal(reason, false);
+  if (code === needlessCode) return new RefusedError(reason, { code });
+  if (says === "refuse") return new GuardRefusal(`the request to ${actText(intent)} was refused by ${guard}: ${reason}`, quarantine);
+  if (says !== "observe") return undefined;
+  const planned = await runtime.planActs?.(spec.id, intent.machine, journal.entries);
+  const would = `would ${planned ?? `run ${spec.acts.join(", ")} on ${intent.machine}`}`;
+  const what = intent.first ? would : `stopped before it would ${actText(intent)}`;
+  return new RunEnd({ kind: "finish", status: "observed", reason: `${what}; ${reason}` });
 }
 
 /** Records the action as not needed if `whyNotAsk` gives a reason, and returns whether it did. A test that fails skips nothing. */

@@ -1,6 +1,6 @@
 import { validEvent } from "../../bus/bus.ts";
 import { extendChain, type Provenance } from "../../bus/chain.ts";
-import type { Incoming } from "../../catalogue/define-event.ts";
+import type { EventDefinition, Incoming, StoredCloudEvent } from "../../catalogue/define-event.ts";
 import { definitionOf, ownerOf } from "../../catalogue/shadowing.ts";
 import type { Act, ActIntent, FunctionSpec, HandlerContext, Observation } from "../../runs/function.ts";
 import type { Obligation, OutcomeCode, Verdict } from "../../runs/journal.ts";
@@ -8,6 +8,7 @@ import { switchesOn } from "../../runs/permit.ts";
 import { powerOffMethods, type StepTitle, stepTitle } from "../../runs/step-titles.ts";
 import { humanDuration, milliseconds } from "../../util/duration.ts";
 import { explain, RefusedError } from "../../util/errors.ts";
+import { present } from "../../util/json.ts";
 import { onClock } from "../../util/time-limits.ts";
 import type { RuntimeContext } from "../context.ts";
 import type { FunctionStep } from "../function-step.ts";
@@ -51,8 +52,10 @@ export async function planEvent(runtime: RuntimeContext, incoming: Incoming): Pr
   return Promise.all(specs.map(async (spec) => secretsOf(runtime, spec).mask(await planFunction(runtime, spec, incoming))));
 }
 
+type Request = Pick<Incoming, "actor" | "data" | "isProgram" | "source">;
+
 /** @param provenance names the functions that would request this run */
-async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incoming: Incoming, provenance?: Provenance): Promise<Plan> {
+async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incoming: Request, provenance?: Provenance): Promise<Plan> {
   const { data, key } = await validEvent(spec.on, incoming.data);
   const event = eventFor(spec, {
     specversion: "1.0",
@@ -68,11 +71,39 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     ...provenance,
     data,
   });
+  const { hasNothingToDo, held, step, steps } = createPlanner(runtime, spec, event, onClock(runtime.clock));
+  const caller = { runtime, spec };
+  let end: Pick<Plan, "fails" | "needless"> = {};
+  try {
+    const result: unknown = await spec.handler({ event, step, ports: watchedPorts(caller) } as unknown as HandlerContext);
+    if (hasNothingToDo() && typeof result === "string") end = { needless: result };
+  } catch (error) {
+    const fails = explain(explainPortError(caller, error) ?? error);
+    end = { fails };
+    held.push(fails);
+  }
+  return { function: spec.id, steps, ...(held.length > 0 ? { stops: held.join("; ") } : {}), ...end };
+}
+
+export const observeForPlan = (act: Act, signal: AbortSignal): Promise<Observation> =>
+  (act.before ?? act.observe)(signal).catch((error) => ({ is: "cannot-tell", seen: explain(error) }));
+
+interface Planner {
+  readonly step: FunctionStep;
+  /** The steps that the handler has passed so far. */
+  readonly steps: readonly PlannedStep[];
+  /** Why the run would stop. */
+  readonly held: string[];
+  hasNothingToDo(): boolean;
+}
+
+/** Creates steps that only read, and that note what the run would do. */
+export function createPlanner(runtime: RuntimeContext, spec: FunctionSpec, event: StoredCloudEvent, signal: AbortSignal): Planner {
   const steps: PlannedStep[] = [];
   const held: string[] = [];
-  const signal = onClock(runtime.clock);
   let acted = false;
   let isNeedless = false;
+  let isAfterApproval = false;
   /** The machines that the plan would have powered on by now. In fact they are still off, and do not respond. */
   const stillOff = new Set<string>();
 
@@ -85,7 +116,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
   };
 
   const plannedAct = async (name: string, act: Act) => {
-    const observed = await (act.before ?? act.observe)(signal).catch((error): Observation => ({ is: "cannot-tell", seen: explain(error) }));
+    const observed = await observeForPlan(act, signal);
     const intent: ActIntent = {
       run: "plan",
       function: spec,
@@ -163,11 +194,17 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       const asked = whomToAsk(runtime, event, approval);
       const what = asked && `asks ${asked.from}: ${approval.ask}`;
       if (what) add({ step: name, what }, { matters: true, says: what });
+      isAfterApproval = true;
       return { by: "plan" };
     },
     ...requestSteps(spec, async (name, request) => {
       const isUnattended = !request.isOrder || event.lsauto;
-      const sent = { ...incoming, ...(isUnattended && { isProgram: true }), data: request.data };
+      const sent = {
+        source: event.source,
+        ...present({ actor: event.lsactor }),
+        ...(isUnattended && { isProgram: true }),
+        data: request.data,
+      };
       const chain = { lschain: extendChain(event, spec.id, "plan"), ...depthOf(request, event) };
       const child = await planFunction(runtime, targetOf(request, runtime.specs, spec), sent, chain);
       for (const one of child.steps)
@@ -180,20 +217,30 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     async notify(name, text) {
       add({ step: name, what: `sends the message ${JSON.stringify(text)}` });
     },
-    async emit(name, emitted) {
+    async emit(name, emitted, data) {
+      if (isAfterApproval && spec.hasBackstop)
+        await requireTrust(runtime, event, { step: name, emitted: emitted as EventDefinition, data });
+      isAfterApproval = false;
       add({ step: name, what: `emits ${emitted.type}` });
     },
   };
 
-  const caller = { runtime, spec };
-  let end: Pick<Plan, "fails" | "needless"> = {};
-  try {
-    const result: unknown = await spec.handler({ event, step, ports: watchedPorts(caller) } as unknown as HandlerContext);
-    if (isNeedless && !acted && typeof result === "string") end = { needless: result };
-  } catch (error) {
-    const fails = explain(explainPortError(caller, error) ?? error);
-    end = { fails };
-    held.push(fails);
-  }
-  return { function: spec.id, steps, ...(held.length > 0 ? { stops: held.join("; ") } : {}), ...end };
+  return { step, steps, held, hasNothingToDo: () => isNeedless && !acted };
+}
+
+/** Refuses the plan of a run for many machines if the trust of its first machine allows no action. */
+async function requireTrust(
+  { guards, specs }: RuntimeContext,
+  event: StoredCloudEvent,
+  { data, emitted, step }: { readonly step: string; readonly emitted: EventDefinition; readonly data: unknown },
+): Promise<void> {
+  const child = specs.find(({ on, own }) => on === emitted && own !== "added");
+  const verb = child?.acts[0];
+  if (!child || !verb) return;
+  const { key: machine } = await validEvent(emitted, data);
+  const observed: Observation = { is: "not-done", seen: "planned" };
+  const intent = { run: "plan", function: child, event, step, machine, verb, first: true, approved: new Map(), observed, planned: true };
+  const trust = guards.filter(({ name }) => name === "trust");
+  const [verdict] = await askGuards(trust, intent);
+  if (verdict?.says === "observe") throw new RefusedError(`${machine}: ${verdict.reason}`);
 }

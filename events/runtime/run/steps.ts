@@ -8,6 +8,7 @@ import { isAdded } from "../../runs/restarts.ts";
 import { milliseconds } from "../../util/duration.ts";
 import { explain, LightsoutError, TerminalError } from "../../util/errors.ts";
 import type { Json } from "../../util/json.ts";
+import type { RunContext } from "../context.ts";
 import type { FunctionStep } from "../function-step.ts";
 import { actStep } from "./act.ts";
 import { approveStep } from "./approve.ts";
@@ -30,25 +31,29 @@ import { bootDelay, countdown, outage, probeOnce, retryStore } from "./waits.ts"
 /** How often an unreachable cluster is asked again. This can go on for hours. */
 const outageEveryMs = 10_000;
 
+export function selfOf({ journal, name, position }: RunContext): FunctionStep["self"] {
+  const restarts = journal.entries.filter(({ is }) => is === "restarted").length;
+  return {
+    run: name.run,
+    inherited: inheritedRuns(journal.entries),
+    marks: marksFound(journal.entries),
+    position,
+    isPlan: false,
+    ...(restarts > 0 && { restarts }),
+  };
+}
+
 /** Creates the steps that a handler can use. */
 export function createStep(memory: StepMemory): FunctionStep {
   const { context } = memory;
   const { runtime, journal, control } = context;
   const { clock } = runtime;
-  const restarts = journal.entries.filter(({ is }) => is === "restarted").length;
   const reads = new Set<string>();
   const { noteWork, sleep } = createSleeps(memory);
   const noted = (effect: "change" | "event") => (isAdded(context.spec) ? { effect } : {});
 
   const step: FunctionStep = {
-    self: {
-      run: context.name.run,
-      inherited: inheritedRuns(journal.entries),
-      marks: marksFound(journal.entries),
-      position: context.position,
-      isPlan: false,
-      ...(restarts > 0 && { restarts }),
-    },
+    self: selfOf(context),
     left: (kind) => openObligations(journal.entries).find((open) => open.kind === kind),
     approved: () => approvals(withValidApprovals(journal.entries)).map(({ plan }) => plan),
     endsAs(code: OutcomeCode | undefined, result?: string) {

@@ -1,3 +1,4 @@
+import { checkPlan } from "../run/check-plan.ts";
 import { type StoredEvent, upcast } from "../../bus/bus.ts";
 import { type StoredCloudEvent, senderOf } from "../../catalogue/define-event.ts";
 import type { FunctionSpec } from "../../runs/function.ts";
@@ -203,5 +204,6 @@ function activeRunOf(
   const { show, flushed, listed } = createIndexWriter(runs, base, revision);
   if (revision === 0) show({ status: "running", reason: "accepted", nextWake: clock.now() });
   const showMasked: typeof show = (state) => show({ ...state, reason: runtime.secrets.mask(state.reason) });
-  return { context: { ...base, show: showMasked }, decisions: [], executing: undefined, flushed, listed };
+  const context: RunContext = { ...base, show: showMasked, checkPlan: () => checkPlan(context) };
+  return { context, decisions: [], executing: undefined, flushed, listed };
 }

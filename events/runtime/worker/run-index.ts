@@ -27,7 +27,7 @@ export interface IndexWriter {
  * @param revision the revision of the run's index entry, if this worker wrote it. Until another worker changes the entry, it need not be
  * read again. 0: there is no entry yet
  */
-export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">, revision: number | undefined): IndexWriter {
+export function createIndexWriter(runs: Runs, context: Omit<RunContext, "checkPlan" | "show">, revision: number | undefined): IndexWriter {
   const { runtime, name, journal, event, control } = context;
   let next: RunState | undefined;
   let writing: Promise<void> | undefined;

@@ -1,6 +1,8 @@
 import { allMachines } from "#adapters/inventory/port.ts";
-import { counted, DeviceError, explain, filterAsync, listed, plural, UnsupportedError } from "#events";
+import { counted, DeviceError, explain, filterAsync, listed, plural, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../define/define.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
+import { hasMajority } from "../rules/etcd.ts";
 import { stagesOf } from "../rules/stages.ts";
 import { sleepNow } from "./sleeper.ts";
 
@@ -25,6 +27,8 @@ export type ColdPlan = {
   readonly observed?: readonly string[];
   /** The machines to start that are claimed by a parked run. Absent if there are none. */
   readonly paused?: readonly string[];
+  /** The control planes in `left` that are down. Absent if there are none. */
+  readonly missingVoters?: readonly string[];
 };
 
 /** Finds the machines that are off and may be powered on, in the order in which they are started. */
@@ -41,8 +45,11 @@ export async function planColdStart(ports: Ports, signal: AbortSignal): Promise<
   const observed = [...found].flatMap(([name, { isObserved }]) => (isObserved ? [name] : []));
   const isPaused = async (name: string): Promise<boolean> => (await ports.restrictions.parkedRunOn(name)) !== undefined;
   const paused = await filterAsync([...found.keys()].filter(isOff), isPaused);
+  const skippedVoters = controlPlanesOf(ports).filter((name) => !isOff(name) && found.get(name)?.is !== "on");
+  const missingVoters = await filterAsync(skippedVoters, (name) => isDown(name, ports, signal));
   return {
     stages,
+    ...(missingVoters.length > 0 && { missingVoters }),
     ...(manual.length > 0 && { manual }),
     ...(observed.length > 0 && { observed }),
     ...(paused.length > 0 && { paused }),
@@ -82,11 +89,34 @@ export async function powerOf(machine: string, ports: Ports, signal: AbortSignal
     const { raw, state } = await ports.power.of(machine).state(signal);
     return { is: state === "on" ? "on" : "off", why: `power ${raw}` };
   } catch (error) {
-    if (error instanceof UnsupportedError) return { is: "left", why: `${explain(error)}: power it on manually`, isManual: true };
+    if (error instanceof UnsupportedError) return { is: "left", why: "no BMC: power it on manually", isManual: true };
     // After a blackout the BMCs have to start too, so a machine with an unresponsive BMC counts as off.
     if (error instanceof DeviceError) return { is: "off", why: explain(error) };
     throw error;
   }
+}
+
+/** Whether nothing shows that the machine runs. */
+export async function isDown(machine: string, ports: Ports, signal: AbortSignal): Promise<boolean> {
+  if ((await powerOf(machine, ports, signal)).is === "on") return false;
+  return !(await ports.os.signsOfLife(machine, signal)).some(({ answered }) => answered);
+}
+
+/** Lists machines that the plan leaves alone, each with the reason. */
+export const withReasons = (machines: readonly string[], { left }: ColdPlan): string =>
+  listed(machines.map((machine) => `${machine} (${left[machine]})`));
+
+/** Refuses a plan that leaves etcd without a majority. Control planes that an operator is asked to power on count as running. */
+export function requireMajority(plan: ColdPlan, ports: Ports): void {
+  const { manual = [], missingVoters = [] } = plan;
+  const skipped = missingVoters.filter((machine) => !manual.includes(machine));
+  const voters = controlPlanesOf(ports).length;
+  const running = voters - skipped.length;
+  if (skipped.length === 0 || hasMajority(running, voters)) return;
+  const count = `${running} of ${counted(voters, "etcd voter")} would run, which is not a majority`;
+  throw new RefusedError(`${count}. Skipped: ${withReasons(skipped, plan)}`, {
+    hint: "Remove what blocks the skipped control planes, or power them on manually. Then repeat the cold start",
+  });
 }
 
 /** The approval request for a plan; `undefined` if no machine is to be powered on, by Lightsout or by hand. */
@@ -106,6 +136,7 @@ export function questionOf(
   ];
   if (length > 0 && asleep.length > 0)
     sentences.push(`Then ${sleepers} ${plural(asleep.length, "is", "are")} woken and checked, even after a power loss.`);
+  if (manual.length > 0) sentences.push(`Lightsout cannot power on ${listed(manual)}. Power on manually what is off.`);
   if (observed.length > 0)
     sentences.push(`Skipped at trust observe: ${listed(observed)}. To include a machine, decline, set its trust to ask, and try again.`);
   if (paused.length > 0) sentences.push(`${listed(paused)} may stay off until you resume a paused run: see lightsout attention.`);
