@@ -60,9 +60,7 @@ export function createPowers(options: { machines: readonly MachineConfig[] } & D
   const known = (machine: string): Power & SelfDescribing => {
     const power = powers.get(machine);
     if (power) return power;
-    throw new UnsupportedError(machine, "power", "it has no BMC in the inventory", {
-      hint: `Power it on or off manually, or add its bmc in lightsout.yaml. To release its volumes while it is off: lightsout attest ${machine} off`,
-    });
+    throw noPowerMethod(machine);
   };
   const toShow = (machine: string): Power => {
     const power = shown.get(machine) ?? createDisplayPower(known(machine));
@@ -114,4 +112,13 @@ export async function openSupplies({ machines, ups }: Pick<Config, "machines" | 
     feeds: fedBy(name, machines),
     host: machines.find((machine) => machine.name === at.server || machine.address === at.server)?.name,
   }));
+}
+
+export function noPowerMethod(machine: string): UnsupportedError {
+  const advice = [
+    "Power it on or off manually, or add its bmc or mains in lightsout.yaml",
+    `To drain and reboot it through Talos: lightsout emit machine-reboot-requested machine=${machine}`,
+    `To release its volumes while it is off: lightsout attest ${machine} off`,
+  ];
+  return new UnsupportedError(machine, "power", "it has no BMC in the inventory", { hint: advice.join(". ") });
 }

@@ -27,7 +27,7 @@ export default defineRunbook(
       const machines = await startStage(stage, plan, step, ports);
       started.push(...machines);
       await waitForStage(stage, machines, step, ports);
-      if (stage.etcd) await etcdServes(step, ports, plan);
+      if (stage.etcd) await etcdServes(plan, step, ports);
     }
     const woken = await wakeSleepers(plan.asleep ?? [], step, ports);
     await allBack(started, woken, step, ports);

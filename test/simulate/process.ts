@@ -176,7 +176,7 @@ export interface Process {
   /** Sends an event as a person does over HTTP, with all checks that such a request passes. */
   submit(type: string, data: object, id: string): Promise<Accepted>;
   /** Runs a command of the command line against its API. `undefined` if the process gives no answer. */
-  type(command: string): Promise<Typed | undefined>;
+  type(command: string, withinMs?: number): Promise<Typed | undefined>;
   /** What `lightsout why` says about a machine. `undefined` if the process gives no answer. */
   why(machine: string): Promise<Why | undefined>;
   /** What `lightsout why pod` says about a pending pod. */
@@ -367,7 +367,7 @@ export async function startProcess(options: {
     whyPod: (pod) => Promise.race([serving.whyPod(pod), outside.sleep(1000).then(() => undefined)]),
     // Its calls must not use up those after which the process is to die.
     status: async () => (Number.isFinite(callsLeft) ? undefined : await withinOr(outside, 15_000, serving.status(), undefined)),
-    type: (command) => Promise.race([serving.type(command), outside.sleep(20_000).then(() => undefined)]),
+    type: (command, withinMs = 20_000) => Promise.race([serving.type(command), outside.sleep(withinMs).then(() => undefined)]),
     now: () => clock.now(),
     setClock: (offsetMs) => clock.set(offsetMs),
     kill: () => die(life),

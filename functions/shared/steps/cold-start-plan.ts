@@ -1,5 +1,5 @@
 import { allMachines } from "#adapters/inventory/port.ts";
-import { counted, DeviceError, explain, filterAsync, listed, plural, RefusedError, UnsupportedError } from "#events";
+import { counted, DeviceError, explain, filterAsync, ifAnswered, listed, plural, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../define/define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { hasMajority } from "../rules/etcd.ts";
@@ -27,8 +27,8 @@ export type ColdPlan = {
   readonly observed?: readonly string[];
   /** The machines to start that are claimed by a parked run. Absent if there are none. */
   readonly paused?: readonly string[];
-  /** The control planes in `left` that are down. Absent if there are none. */
-  readonly missingVoters?: readonly string[];
+  /** The number of etcd voters, and those in `left` that are down. Absent if none of them is. */
+  readonly voters?: { readonly count: number; readonly missing: readonly string[] };
 };
 
 /** Finds the machines that are off and may be powered on, in the order in which they are started. */
@@ -45,11 +45,14 @@ export async function planColdStart(ports: Ports, signal: AbortSignal): Promise<
   const observed = [...found].flatMap(([name, { isObserved }]) => (isObserved ? [name] : []));
   const isPaused = async (name: string): Promise<boolean> => (await ports.restrictions.parkedRunOn(name)) !== undefined;
   const paused = await filterAsync([...found.keys()].filter(isOff), isPaused);
-  const skippedVoters = controlPlanesOf(ports).filter((name) => !isOff(name) && found.get(name)?.is !== "on");
-  const missingVoters = await filterAsync(skippedVoters, (name) => isDown(name, ports, signal));
+  const voters = await filterAsync(controlPlanesOf(ports), async (name) => !(await ports.restrictions.removals.isRemoved(name)));
+  const skippedVoters = voters.filter((name) => !isOff(name) && found.get(name)?.is !== "on");
+  const down = await filterAsync(skippedVoters, (name) => isDown(name, ports, signal));
+  // The inventory may list other control planes than etcd does, so an API that serves overrules the count.
+  const missing = down.length > 0 && (await ifAnswered(() => ports.cluster.nodes(signal))) ? [] : down;
   return {
     stages,
-    ...(missingVoters.length > 0 && { missingVoters }),
+    ...(missing.length > 0 && { voters: { count: voters.length, missing } }),
     ...(manual.length > 0 && { manual }),
     ...(observed.length > 0 && { observed }),
     ...(paused.length > 0 && { paused }),
@@ -107,13 +110,13 @@ export const withReasons = (machines: readonly string[], { left }: ColdPlan): st
   listed(machines.map((machine) => `${machine} (${left[machine]})`));
 
 /** Refuses a plan that leaves etcd without a majority. Control planes that an operator is asked to power on count as running. */
-export function requireMajority(plan: ColdPlan, ports: Ports): void {
-  const { manual = [], missingVoters = [] } = plan;
-  const skipped = missingVoters.filter((machine) => !manual.includes(machine));
-  const voters = controlPlanesOf(ports).length;
-  const running = voters - skipped.length;
-  if (skipped.length === 0 || hasMajority(running, voters)) return;
-  const count = `${running} of ${counted(voters, "etcd voter")} would run, which is not a majority`;
+export function requireMajority(plan: ColdPlan): void {
+  const { manual = [], voters } = plan;
+  if (!voters) return;
+  const skipped = voters.missing.filter((machine) => !manual.includes(machine));
+  const running = voters.count - skipped.length;
+  if (hasMajority(running, voters.count)) return;
+  const count = `${running} of ${counted(voters.count, "etcd voter")} would run, which is not a majority`;
   throw new RefusedError(`${count}. Skipped: ${withReasons(skipped, plan)}`, {
     hint: "Remove what blocks the skipped control planes, or power them on manually. Then repeat the cold start",
   });

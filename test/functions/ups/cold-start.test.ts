@@ -9,7 +9,7 @@ import { judgeEtcd } from "#functions/shared/rules/etcd.ts";
 import { stagesOf } from "#functions/shared/rules/stages.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import coldStart from "#functions/ups/cold-start.ts";
-import { lastOf, type Rig, startRig } from "../rig.ts";
+import { lastOf, type Rig, shows, startRig } from "../rig.ts";
 
 const site: readonly FakeMachineOptions[] = [
   ...["gpu-01", "gpu-02", "gpu-03"].map((name) => ({ name, pool: "gpu" })),
@@ -76,6 +76,38 @@ test("a site at trust observe is refused without a request, and starts once its 
   const run = await begin(rig);
   await rig.answer(run, true);
   expect([await rig.ended(run), switched(rig).length]).toEqual(["ok", names.length]);
+});
+
+test("a plan that leaves etcd without a majority is refused before the request, and its advice works", async () => {
+  const rig = await blackout(({ name }) => (name === "cp-02" ? { trust: "observe" } : {}));
+  await rig.say("hold-requested", { scope: "machine", name: "cp-03", reason: "new fans" });
+  const why = /1 of 3 etcd voters would run.*cp-02 \(its trust is observe: lightsout trust cp-02 ask\).*cp-03 \(held/;
+  const [plan] = await planEvent(rig.runtime, { type: "cold-start-requested", data: {}, origin: "operator", source: "test" });
+  expect(plan.stops).toMatch(why);
+  const refused = await begin(rig);
+  expect([await rig.ended(refused), await lastOf(rig, refused), switched(rig)]).toEqual(["refused", expect.stringMatching(why), []]);
+  await rig.say("trust-changed", { scope: "machine", name: "cp-02", trust: "ask" });
+  const run = await begin(rig);
+  await rig.answer(run, true);
+  expect([await rig.ended(run), rig.world.machine("gpu-03").isReady()]).toEqual(["ok", true]);
+});
+
+test("a held control plane that runs counts as a voter, and a removed one is not missed", async () => {
+  const withHeld = await blackout(({ name }) => ({ off: name !== "cp-02" }));
+  const withRemoved = await blackout();
+  for (const name of ["cp-02", "cp-03"]) {
+    await withHeld.say("hold-requested", { scope: "machine", name, reason: "new fans" });
+    await withRemoved.runtime.ledger.change(name, (entry) => ({ ...entry, want: "off", removed: true }));
+  }
+  for (const rig of [withHeld, withRemoved]) await shows(rig, await begin(rig), "Power on 6 machines");
+});
+
+test("if etcd gets no majority, the request names the control plane that was skipped", async () => {
+  const rig = await blackout(({ name }) => (name === "cp-02" ? { trust: "observe" } : {}));
+  rig.world.machine("cp-03").host.neverBoots = true;
+  const run = await begin(rig);
+  await rig.answer(run, true);
+  await shows(rig, run, "Start cp-02 (its trust is observe");
 });
 
 test("with nothing to power on, nobody is asked", async () => {
@@ -215,7 +247,7 @@ test("a machine without a BMC is named before anything begins, because a person 
   const run = await begin(rig);
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
   const asked = (await rig.journal(run)).find((entry) => entry.is === "asked");
-  expect(asked?.is === "asked" && asked.plan).toMatchObject({ left: { "gpu-03": expect.stringContaining("power it on manually") } });
+  expect(asked?.is === "asked" && asked.plan).toMatchObject({ left: { "gpu-03": "no BMC: power it on manually" } });
 });
 
 test("a plan with everything off shows what would be done", async () => {

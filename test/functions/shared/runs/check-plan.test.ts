@@ -6,7 +6,10 @@ import { play, type Story } from "../../interrupted/play.ts";
 import { stories } from "../../interrupted/stories.ts";
 import { lastOf, type Rig, startRig } from "../../rig.ts";
 
-test.each(Object.entries<Story>(stories))("%s asks for no approval at trust observe", async (_, story) => {
+// The controller that emits `quorum-lost` has already asked the guards, and emits nothing at trust observe.
+const orders = Object.entries<Story>(stories).filter(([name]) => name !== "quorum-lost");
+
+test.each(orders)("%s asks for no approval at trust observe", async (_, story) => {
   const played = await play({
     ...story,
     async prepare(stage) {
