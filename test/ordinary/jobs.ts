@@ -3,7 +3,7 @@ import type { Conditions } from "#test/functions/slow-devices.ts";
 import { minutes, type OrdinaryRig, onCall, runToEnd, type Setup, serves, tickMs, withRig } from "./rig.ts";
 import { brokenAmong, defineTable, inMinutes, type Outcome } from "./table.ts";
 
-interface Job extends Setup {
+export interface Job extends Setup {
   /** Runs while the devices are still quick. */
   before?(rig: OrdinaryRig): unknown;
   /** Returns `ok`, or what went wrong. */
@@ -11,14 +11,14 @@ interface Job extends Setup {
   isDone(rig: OrdinaryRig): boolean;
 }
 
-const allServe = ({ world }: OrdinaryRig): boolean => world.machines().every(serves);
+export const allServe = ({ world }: OrdinaryRig): boolean => world.machines().every(serves);
 const byCommand = (functionId: string, command: string) => (rig: OrdinaryRig) => runToEnd(rig, functionId, `${command} ${rig.box.name}`);
 const setGpuPods = ({ world }: OrdinaryRig, replicas: number) => world.workloads.set("job", { replicas, gpus: 1 });
 const sleeper: Setup = {
   targetKeys: { pool: "gpu", gpus: 2 },
   siteKeys: { pools: { control: {}, general: {}, gpu: { scale: { min: 0 } } } },
 };
-const newVersion = "v1.13.10";
+export const newVersion = "v1.13.10";
 
 async function startAfterBlackout(rig: OrdinaryRig): Promise<string> {
   const machines = rig.world.machines();
@@ -69,7 +69,7 @@ const rows: Record<string, Job> = {
   "two quiet hours": { run: stayQuiet, isDone: allServe },
 };
 
-async function playJob(rig: OrdinaryRig, job: Job, conditions: Conditions): Promise<Outcome> {
+export async function playJob(rig: OrdinaryRig, job: Job, conditions: Conditions): Promise<Outcome> {
   await job.before?.(rig);
   rig.devices.set(conditions);
   await rig.clock.sleep(5 * minutes);

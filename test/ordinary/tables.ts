@@ -2,6 +2,7 @@ import { controlPlaneFailures, workerFailures } from "./failures.ts";
 import { lossGoals, speedGoals, supplyGoals } from "./goals.ts";
 import { hostFailures, hostGoals } from "./hypervisors.ts";
 import { jobs } from "./jobs.ts";
+import { jobsWithLonghorn, jobsWithRook } from "./planned-jobs.ts";
 import type { Table } from "./table.ts";
 
 export const tables: readonly Table[] = [
@@ -9,6 +10,8 @@ export const tables: readonly Table[] = [
   controlPlaneFailures,
   hostFailures,
   jobs,
+  jobsWithRook,
+  jobsWithLonghorn,
   speedGoals,
   lossGoals,
   supplyGoals,
