@@ -220,7 +220,7 @@ async function drill(rig: OrdinaryRig, { skipsDrill }: Setup): Promise<void> {
   const { box, clock, hypervisors, lightsout, world } = rig;
   const ports: Ports = hypervisors.portsOf(world.ports, clock);
   for (const { facts, host, name } of world.machines().filter((other) => skipsDrill || other !== box)) {
-    const record = { run: "before", offMs: 5000, bootMs: host.bootMs + 10_000, gpus: 0, at: new Date(clock.now()).toISOString() };
+    const record = { run: "before", offMs: 5000, bootMs: host.bootMs + 10_000, gpus: facts.gpus, at: new Date(clock.now()).toISOString() };
     const hardware = facts.bmc ? await hardwareOf(name, ports) : {};
     const mains = facts.mains && { outlets: await outletIds(name, ports), startsWithMains: true as const };
     await lightsout.worker.runtime.settings.setDrill(name, { ...record, hardware, ...mains });
