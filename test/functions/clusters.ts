@@ -33,6 +33,9 @@ export async function rebuilt(rig: Rig, machine = "gpu-02"): Promise<{ run: stri
   return { run, ...(await endOf(rig, run)) };
 }
 
+/** Requests a rebuild, and answers no approval request. */
+export const rebuiltUnasked = async (rig: Rig) => endOf(rig, await rig.say("rebuild-requested", { machine: "gpu-02" }));
+
 export async function endOf(rig: Rig, run: string): Promise<{ status: string; reason: string }> {
   const status = await rig.ended(run);
   const last = (await rig.journal(run)).at(-1);

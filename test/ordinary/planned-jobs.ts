@@ -1,6 +1,7 @@
 // Each planned job with each power method, on three schedulable control planes and a worker, with storage and a database.
 import { noPowerMethod } from "#config/wire/powers.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
+import { bootWithNewDisk } from "#test/functions/install/new-disk.ts";
 import { type Stack, stateless, withVolume } from "./apps.ts";
 import { allServe, type Job, newVersion, playJob } from "./jobs.ts";
 import { createOwner, type Owner, type Question } from "./owner.ts";
@@ -45,13 +46,8 @@ async function replaceBootDisk({ order }: Owner, { box, clock, type, world }: Or
     box.shutDown();
   }
   await clock.sleep(5 * minutes);
-  box.system.disks[0] = { device: "/dev/nvme0n1", serial: "NEW", size: 96e10, found: [], system: false };
-  Object.assign(box.system, { slots: { a: undefined, b: undefined }, configuration: undefined });
-  world.etcd.wiped(box.name);
-  world.configs.declare(box.name, { disk: { serial: "NEW" } });
-  box.override = { target: "cd", once: true, uri: "stick" };
+  bootWithNewDisk(world, box.name);
   for (const outlet of box.outlets) outlet.press("on");
-  box.press("on");
   await clock.sleep(2 * minutes);
   await type("lightsout release cp-01");
   return order("rebuild", "rebuild cp-01");

@@ -131,7 +131,7 @@ export function neverSleeps({ bmc, carriesLightsout, mains, pet, pool, role }: M
   if (role === "control-plane") return "it is a control plane";
   if (pet) return "it is marked as a pet";
   if (carriesLightsout) return "it runs Lightsout";
-  return bmc || mains ? undefined : "it has no BMC that could wake it";
+  return bmc || mains ? undefined : "it has no BMC that could wake it: add its bmc or mains in lightsout.yaml";
 }
 
 const otherScalers = { autoscaler: "cluster-autoscaler scales its pool", orders: "its pool wakes and sleeps only on request" };

@@ -45,9 +45,9 @@ test.each(["pxe", "media"] as const)("%s: a disk that Ceph takes into use while 
   let asked = 0;
   Object.assign(configs, {
     async problems(machine: string) {
-      asked += 1;
-      // The second time is the check after the drain. The freeze begins in that moment.
-      if (asked === 2) await rig.say("freeze-requested", { reason: "storm" });
+      if (rig.box.did.drain > 0) asked += 1;
+      // The freeze begins during the first check after the drain.
+      if (asked === 1) await rig.say("freeze-requested", { reason: "storm" });
       return problems(machine);
     },
   });

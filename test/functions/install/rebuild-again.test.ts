@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { ImageNotFoundError } from "#adapters/os/port.ts";
 import { loadFunctions } from "#config/wire/functions.ts";
-import { cluster, endOf, inService, rebuilt, wasUntouched } from "../clusters.ts";
+import { cluster, endOf, inService, rebuilt, rebuiltUnasked, wasUntouched } from "../clusters.ts";
 import { question } from "../reload.ts";
 import { lost, rack, shows, startRig } from "../rig.ts";
 
@@ -82,7 +82,7 @@ test("a second failure replaces the quarantine, and a guard's quarantine still r
   const { run, status } = await rebuilt(rig);
   expect([status, (await ledger.of(machine)).quarantine?.run]).toEqual(["failed", run]);
   await ledger.change(machine, (now) => ({ ...now, quarantine: { ...now.quarantine, after: "guard" } }));
-  expect([(await rebuilt(rig)).status, rig.box.did.wipe]).toEqual(["refused", 2]);
+  expect([(await rebuiltUnasked(rig)).status, rig.box.did.wipe]).toEqual(["refused", 2]);
 });
 
 test("a refused network boot is shown during the wait, and leaves no machine half installed", async () => {

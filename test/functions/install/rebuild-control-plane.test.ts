@@ -108,7 +108,6 @@ describe("refuses, and touches nothing:", () => {
     prepare(rig);
     await rig.clock.sleep(60_000);
     const run = await rig.say("rebuild-requested", { machine: "cp-01" });
-    await rig.answer(run, true);
     const { status, reason } = await endOf(rig, run);
     expect([status, reason]).toEqual(["refused", expect.stringContaining("refused by quorum: etcd could lose quorum")]);
     expect(reason).toContain(names);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { mirrorProblems } from "#adapters/machineconfig/rules/boot-mirror.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
-import { cluster, endOf, rebuilt, wasUntouched } from "../clusters.ts";
+import { cluster, endOf, rebuilt, rebuiltUnasked, wasUntouched } from "../clusters.ts";
 import { type Rig, shows } from "../rig.ts";
 import { gpu, podsOf, shapeOf, sleeperOf } from "../shapes.ts";
 
@@ -84,11 +84,11 @@ describe("refuses before anybody is asked, and touches nothing:", () => {
   });
 });
 
-describe("refuses after a person has agreed, and touches nothing:", () => {
+describe("ends before the cordon, and touches nothing:", () => {
   test("storage that is not healthy", async () => {
     const rig = await cluster();
     Object.assign(rig.world.storage, { healthy: false, why: "3 of 12 OSDs are down" });
-    const { status, reason } = await rebuilt(rig);
+    const { status, reason } = await rebuiltUnasked(rig);
     expect(status).toBe("refused");
     expect(reason).toContain("gpu-02 cannot be taken down while storage is not healthy: 3 of 12 OSDs are down");
     wasUntouched(rig.box);
@@ -113,7 +113,7 @@ describe("refuses after a person has agreed, and touches nothing:", () => {
   test("a hold", async () => {
     const rig = await cluster();
     await rig.say("hold-requested", { scope: "machine", name: "gpu-02", reason: "hands in it" });
-    const { status, reason } = await rebuilt(rig);
+    const { status, reason } = await rebuiltUnasked(rig);
     expect(status).toBe("refused");
     expect(reason).toContain("hands in it");
     wasUntouched(rig.box);
@@ -121,7 +121,7 @@ describe("refuses after a person has agreed, and touches nothing:", () => {
 
   test("a machine that runs Lightsout, unless a person confirms its name", async () => {
     const rig = await cluster({ worker: { carriesLightsout: true } });
-    const { status, reason } = await rebuilt(rig);
+    const { status, reason } = await rebuiltUnasked(rig);
     expect(status).toBe("refused");
     expect(reason).toContain("--confirm gpu-02");
     wasUntouched(rig.box);
@@ -133,7 +133,7 @@ describe("refuses after a person has agreed, and touches nothing:", () => {
 
 test("with trust observe everything is decided and nothing is done", async () => {
   const rig = await cluster({ worker: { trust: "observe" } });
-  expect((await rebuilt(rig)).status).toBe("observed");
+  expect((await rebuiltUnasked(rig)).status).toBe("observed");
   wasUntouched(rig.box);
 });
 
@@ -232,7 +232,6 @@ test("a machine that cannot be recognized in the boot network is not taken down"
   const rig = await cluster();
   Object.assign(rig.box.facts, { macs: [], address: undefined });
   const run = await rig.say("rebuild-requested", { machine: "gpu-02" });
-  await rig.answer(run, true);
   const { status, reason } = await endOf(rig, run);
   expect([status, reason]).toEqual(["refused", expect.stringContaining("Add the macs of its network cards in lightsout.yaml")]);
   wasUntouched(rig.box);

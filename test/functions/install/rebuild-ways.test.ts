@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { BootWay } from "#adapters/netboot/port.ts";
 import type { Power } from "#adapters/power/port.ts";
 import { UnsupportedError } from "#events";
-import { breakSystem, cluster, endOf, inService, leftDisarmed, rebuilt, story } from "../clusters.ts";
+import { breakSystem, cluster, endOf, inService, leftDisarmed, rebuilt, rebuiltUnasked, story } from "../clusters.ts";
 
 const iso = "http://10.0.10.2:7481/assets/metal-amd64.iso";
 
@@ -90,7 +90,7 @@ test.for([
   ["no virtual CD drive", { by: "media", uri: iso }, noDrive],
 ] as const)("a rebuild is refused before the drain: %s", async ([reason, way, checkBoot]) => {
   const rig = await withBmc(way, checkBoot);
-  expect(await rebuilt(rig)).toMatchObject({ status: "refused", reason: expect.stringContaining(reason) });
+  expect(await rebuiltUnasked(rig)).toMatchObject({ status: "refused", reason: expect.stringContaining(reason) });
   expect(rig.box.writes).toEqual([]);
   expect(rig.box.node.unschedulable).toBe(false);
 });

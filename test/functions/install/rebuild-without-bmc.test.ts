@@ -100,7 +100,6 @@ test.for<[string, (box: FakeMachine, rig: Rig) => unknown, Partial<FakeMachineOp
   const rig = await desktop(facts);
   prepare(rig.box, rig);
   const run = await request(rig);
-  if (why.startsWith("storage")) await rig.answer(run, true);
   expect(await endOf(rig, run)).toEqual({ status: "refused", reason: expect.stringContaining(why) });
   wasUntouched(rig.box);
 });
@@ -233,7 +232,6 @@ test("the only control plane is refused, and one of three is not touched while a
   const rig = await desktops();
   rig.world.machine("cp-03").hang();
   await rig.clock.sleep(60_000);
-  await rig.answer(await request(rig, "cp-01"), true);
-  await rig.clock.sleep(20 * 60_000);
+  expect((await endOf(rig, await request(rig, "cp-01"))).reason).toContain("etcd could lose quorum");
   wasUntouched(rig.box);
 });

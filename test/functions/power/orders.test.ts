@@ -203,7 +203,6 @@ test("a drill that finds a machine off leaves the order to be off in force", asy
   const rig = await startRig({ machines: rack, functions: [powerOff, drill] });
   await rig.ended(await rig.say("power-off-requested", { machine: "gpu-02" }));
   const run = await rig.say("drill-requested", { machine: "gpu-02" });
-  await rig.answer(run, true, "bob");
   expect(await rig.ended(run)).toBe("failed");
   await rig.clock.sleep(60_000);
   expect(await rig.runtime.ledger.of("gpu-02")).toMatchObject({ want: "off" });

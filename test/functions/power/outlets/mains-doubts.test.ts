@@ -169,8 +169,8 @@ describe("a revival", () => {
   });
 
   test("with --hard cuts a machine that hangs while the cluster is down, and no machine that runs", async () => {
-    const { agreed, answer, box, order, result, sent, until, world } = await startSilent();
-    expect([await agreed(await order("revive-requested", { hard: true })), sent()]).toEqual([expect.stringContaining("--hard"), []]);
+    const { answer, box, order, result, sent, until, world } = await startSilent();
+    expect([await result(await order("revive-requested", { hard: true })), sent()]).toEqual([expect.stringContaining("--hard"), []]);
     world.api.reachable = false;
     box.hang();
     const run = await order("revive-requested", { hard: true });

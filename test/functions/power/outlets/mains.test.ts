@@ -354,7 +354,6 @@ describe("the revival of a BMC", () => {
     rig.world.machine(machine).bmc.silent = true;
     const refusal = async () => {
       const run = await revive();
-      await rig.answer(run, true);
       await rig.ended(run);
       return lastOf(rig, run);
     };
