@@ -50,7 +50,10 @@ async function replaceBootDisk({ order }: Owner, { box, clock, type, world }: Or
   for (const outlet of box.outlets) outlet.press("on");
   await clock.sleep(2 * minutes);
   await type("lightsout release cp-01");
-  return order("rebuild", "rebuild cp-01");
+  const rebuilt = await order("rebuild", "rebuild cp-01");
+  // Lightsout keeps a cordon that an operator has set.
+  if (!hasPowerMethod(box)) box.node.unschedulable = false;
+  return rebuilt;
 }
 
 const rows: Record<string, PlannedJob> = {

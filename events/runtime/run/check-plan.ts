@@ -10,8 +10,10 @@ import { isRecovery } from "../../state/incidents.ts";
 import { minuteMs } from "../../util/duration.ts";
 import { RefusedError, TerminalError } from "../../util/errors.ts";
 import type { RunContext } from "../context.ts";
+import { RunEnd } from "../control.ts";
 import type { FunctionStep } from "../function-step.ts";
 import { askGuards, endByVerdict, intentOf, laterRefusals, previews, worst } from "./ask-guards.ts";
+import { endOfError } from "./execute.ts";
 import { createPlanner, observeForPlan } from "./plan.ts";
 import { createStepMemory } from "./step-memory.ts";
 import { selfOf } from "./steps.ts";
@@ -30,8 +32,8 @@ interface Obstacle {
 }
 
 /**
- * Plans the rest of a run before its first approval request, and throws the refusal that would follow the approval. A wait, a device's
- * error or a timeout refuses nothing, because the run repeats every check after the approval.
+ * Plans the rest of a run before its first approval request, and ends the run if a refusal would follow the approval. A wait, a
+ * device's error or a timeout refuses nothing, because the run repeats every check after the approval.
  */
 export async function checkPlan(context: RunContext): Promise<void> {
   if (!needsCheck(context)) return;
@@ -40,7 +42,8 @@ export async function checkPlan(context: RunContext): Promise<void> {
   if (!("found" in probed) || !probed.found) return;
   const { error, judged } = probed.found;
   if (judged) await context.journal.append(judged);
-  throw error;
+  // The handler must not catch the refusal here, where it would take it for a withdrawn request.
+  throw new RunEnd(endOfError(error));
 }
 
 function needsCheck({ journal, spec }: RunContext): boolean {

@@ -180,7 +180,7 @@ async function endOpenStep({ context: { control } }: StepMemory, open: NonNullab
   return control.ended ?? end;
 }
 
-function endOfError(error: unknown): End {
+export function endOfError(error: unknown): End {
   if (error instanceof RunEnd) return error.end;
   if (error instanceof RunLostError) throw error;
   if (error instanceof NestingError) return { kind: "finish", status: "failed", reason: explain(error), nesting: "too-deep" };

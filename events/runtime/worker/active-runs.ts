@@ -1,4 +1,3 @@
-import { checkPlan } from "../run/check-plan.ts";
 import { type StoredEvent, upcast } from "../../bus/bus.ts";
 import { type StoredCloudEvent, senderOf } from "../../catalogue/define-event.ts";
 import type { FunctionSpec } from "../../runs/function.ts";
@@ -8,6 +7,7 @@ import { withTitle } from "../../runs/step-titles.ts";
 import { explain } from "../../util/errors.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import { createControl } from "../control.ts";
+import { checkPlan } from "../run/check-plan.ts";
 import { forgetExecuting } from "../run/crashes.ts";
 import { executeRun, isParked, type RunLeft } from "../run/execute.ts";
 import { maskFact } from "../run/masking.ts";

@@ -123,7 +123,7 @@ test("a BMC that goes silent in a flash is reported, and revived only with the n
   expect(await machineEntries()).toMatchObject([{ kind: "firmware", why: expect.stringContaining(name) }]);
   const revive = async (more: object) => {
     const run = await rig.say("revive-requested", { machine, ...more });
-    await rig.answer(run, true);
+    if ("interruptFlash" in more) await rig.answer(run, true);
     return rig.ended(run);
   };
   expect([await revive({}), box.did.off]).toEqual(["refused", 0]);
