@@ -114,7 +114,9 @@ test("lightsout reload says what changed or why it failed", async (context) => {
 
   save("shared/reply.mjs", "export const reply = 1;");
   for (const id of ["ping", "pong"]) saveFunction(id);
-  expect(await run("reload")).toMatchObject({ exit: 0, out: `${instance}. The reload:\n  adds the functions ping, pong` });
+  const reloaded = `${instance}. The reload:\n  adds the functions ping, pong\nIts configuration is ${file}`;
+  expect(await run("reload")).toMatchObject({ exit: 0, out: reloaded });
+  await says(`Its configuration is ${file}`);
 
   save("shared/reply.mjs", "export const reply = 2;");
   rmSync(join(dirname(file), "own/pong.mjs"));
