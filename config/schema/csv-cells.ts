@@ -60,3 +60,8 @@ export function roleIn(text: string): string | undefined {
   if (isControl !== isWorker) return isControl ? "control-plane" : "worker";
   return isControl || edits(word.slice(0, 20), "worker") <= 1 || edits(word.slice(0, 20), "controlplane") <= 2 ? text : undefined;
 }
+
+export function resemblesHypervisor(text: string): boolean {
+  const word = folded(text.normalize("NFKC"));
+  return roleIn(text) === undefined && (word.includes("hypervisor") || edits(word.slice(0, 20), "hypervisor") <= 2);
+}

@@ -1,7 +1,7 @@
 import { Refused, shown } from "#adapters/values.ts";
 import type { Row } from "./csv.ts";
 import { type Context, settle } from "./csv-ambiguous.ts";
-import { bare, readCell, roleIn } from "./csv-cells.ts";
+import { bare, readCell, resemblesHypervisor, roleIn } from "./csv-cells.ts";
 import { type Column, howToIgnore } from "./csv-columns.ts";
 import { type Columns, hasOtherColumns, isExported, isRead, type Report } from "./csv-header.ts";
 import { findSlipped } from "./csv-slipped.ts";
@@ -94,7 +94,8 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
     if (column.name === "pool") return value.toLowerCase();
     // An export has roles of its own.
     if (column.name !== "role" || !context.hasOtherColumns) return value;
-    if (value.toLowerCase() === "hypervisor") {
+    if (resemblesHypervisor(value)) {
+      // The schema refuses a misspelling.
       if (declaresHosts) return value;
       const fix = "For a Proxmox host, add the column carriesLightsout with true or false. Remove the lines of other hosts";
       report(warn, "is ignored without the column carriesLightsout, so this machine is not protected as a host", fix);

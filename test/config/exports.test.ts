@@ -298,3 +298,7 @@ describe.each(["Remarks", "Status", "Site", "Service Tag"])("a further column %s
 it("a remark does not turn a total into a machine", () => {
   expect(machines("name,gpus,Remarks\na,2,\nTotal,2,as of May\n")).toHaveLength(1);
 });
+
+it.each(["hypervisor.", "hypervsior", "ｈypervisor", "PVE hypervisor"])("a host with the role %s is refused, and is no worker", (role) => {
+  expect(() => load(`name,role,carriesLightsout,Remarks\npve1,${role},false,\n`)).toThrow("is not worker, control-plane or hypervisor");
+});
