@@ -99,7 +99,7 @@ export const commands = {
   attest: { takes: "<machine> off [reason]", does: "Confirm that it is unplugged" },
   capacity: { takes: "[pool]", does: "Show GPU use and sleeping machines" },
   scale: { takes: "<pool> <+1 or total> [2h]", does: "Request awake machines" },
-  power: { takes: "<on|off|cycle> <machine> [now]", does: "Switch a machine's power" },
+  power: { takes: "<action: on|off|cycle> <machine> [now]", does: "Switch a machine's power" },
 } as const;
 
 /** Menus are limited, so these come last. Otherwise they could displace a command that a site already uses. */
