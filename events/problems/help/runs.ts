@@ -21,7 +21,8 @@ export const runHelp = {
     ],
   },
   held: {
-    meaning: "A guard (a safety check) is blocking a run, or a recovery is waiting for a BMC. The run continues when the condition clears.",
+    meaning:
+      "A guard (a safety check) or an unhealthy cluster blocks a run, or a recovery waits for a BMC. The run continues when that clears.",
     causes: "etcd quorum, unhealthy storage, a used-up restart budget, a power limit, a firmware update, or a STOP file.",
     steps: [
       step("See which guard blocks the run, and fix what it reports", "lightsout why <machine>"),

@@ -28,7 +28,7 @@ test("a rollout that is cancelled while its upgrade waits in a freeze leaves no 
 
 test("a rollout that is cancelled while its upgrade asks leaves no question behind", async () => {
   const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions });
-  rig.world.machine("gpu-01").pods = [{ name: "db-0", irreplaceable: "local-volume" }];
+  rig.world.machine("gpu-01").pods = [{ name: "db-0", irreplaceable: "pet" }];
   const run = await rig.say("rollout-requested", { version: to });
   await rig.answer(run, true);
   await rig.until("its upgrade asks", async () => (await rig.runsOf("gpu-01")).some(({ status }) => status === "asking"));
