@@ -58,8 +58,15 @@ test("a request that opts out gets none; its drill is valid, and why says what i
   expect((await command(site, "why", machine)).out).toContain("not tested: the forced power-off");
 });
 
+function makeControlPlanes({ world }: FedSite): void {
+  for (const [index, { facts, name }] of world.machines().entries()) {
+    Object.assign(facts, { role: "control-plane" });
+    world.etcd.members.push({ id: `${index + 1}`, machine: name, learner: false, started: true, lost: false, errors: [] });
+  }
+}
+
 test.each<[string, (site: FedSite) => unknown]>([
-  ["it is a control plane", ({ world }) => world.machines().map(({ facts }) => Object.assign(facts, { role: "control-plane" }))],
+  ["it is a control plane", makeControlPlanes],
   ["it runs Ceph OSD 3", ({ world }) => world.storage.holders.set(machine, "it runs Ceph OSD 3")],
   ["it is unknown whether it is a storage node", ({ world }) => Object.assign(world.storage, { unreadable: true })],
 ])("the question says that there is no forced power-off if %s, unless that is demanded", async (why, prepare) => {
