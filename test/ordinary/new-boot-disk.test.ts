@@ -85,3 +85,17 @@ test("a mistaken install does not keep a hung machine from being recovered", () 
     await rig.clock.sleep(10 * minutes);
     expect([serves(rig.box), rig.box.did.off]).toEqual([true, 1]);
   }));
+
+test("a machine that was unplugged and fenced for the work loses its taint", () =>
+  withRig({ ...site, ...methods.none }, async (rig) => {
+    rig.box.press("off");
+    await rig.clock.sleep(6 * minutes);
+    await rig.type("lightsout attest w-01 off --reason unplugged");
+    await replaceDisk(rig);
+    await rig.clock.sleep(7 * minutes);
+    expect(rig.box.node.taintedAt).toBeDefined();
+    expect(onPhone(rig)).toContain("lightsout rebuild w-01");
+    const plan = await rig.type("lightsout rebuild w-01 --plan");
+    expect(plan?.out).toContain("serial NEW");
+    await expectInstalled(rig);
+  }));
