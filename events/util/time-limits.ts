@@ -86,6 +86,16 @@ function sharedTimeout(parent: AbortSignal | undefined, ms: number): AbortSignal
   return signal;
 }
 
+const reasons = new Map<number, DOMException>();
+
+/** Most timeouts fire after their work has ended, and a stack trace for each would cost more than that work. */
+function sharedReason(ms: number): DOMException {
+  const reason = reasons.get(ms) ?? timedOut(ms);
+  if (reasons.size >= maxLengths) reasons.clear();
+  reasons.set(ms, reason);
+  return reason;
+}
+
 /** A property and not a WeakMap, because an entry for every step slows down the garbage collector. */
 export const sleepOnClock = Symbol("sleepOnClock");
 /** A signal that knows its clock. That of a step waits at most until the step's work has ended. */
@@ -113,7 +123,7 @@ export function withTimeout(signal: AbortSignal | undefined, ms: number): AbortS
   if (!signal || !sleep) return sharedTimeout(signal, ms);
   const late = new AbortController();
   sleep(ms).then(
-    () => late.abort(timedOut(ms)),
+    () => late.abort(sharedReason(ms)),
     () => undefined,
   );
   return eitherSignal(signal, late.signal);

@@ -4,7 +4,7 @@ import { appendFileSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { dirname, join } from "node:path";
 import { json } from "node:stream/consumers";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, type TestContext, test, vi } from "vitest";
 import { loadConfig } from "#config/load.ts";
 import { createFailureNotice } from "#config/serve/failure-notice.ts";
 import { LightsoutError } from "#events";
@@ -20,8 +20,8 @@ const invalid = `trust: sometimes
 people: { kim: ${webhook("UNSET")}, sam: ${webhook("HOOK")}, vic: ${webhook("HOOK")} }
 notify: { urgent: [kim, sam] }`;
 
-async function createSite(yaml: string) {
-  const folder = dirname(await newPlace());
+async function createSite(yaml: string, atEnd = onTestFinished) {
+  const folder = dirname(await newPlace(atEnd));
   const file = join(folder, "lightsout.yaml");
   writeFileSync(file, yaml, { mode: 0o600 });
   const hook = { status: 200, messages: [], calls: [] };
@@ -35,25 +35,25 @@ async function createSite(yaml: string) {
     response.writeHead(hook.status).end();
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => void server.close());
+  atEnd(() => void server.close());
   const env = { HOOK: `http://127.0.0.1:${server.address().port}/`, SECRET: "0123456789abcdef".repeat(2), TMPDIR: folder };
   const notice = (clock = steadyClock(1000)) => createFailureNotice(file, { env, log: { note: () => undefined }, clock });
   const start = (work = async () => loadConfig(file, { env })) => notice().starting(work, new AbortController().signal);
-  return { env, file, folder, hook, notice, start };
+  return { atEnd, env, file, folder, hook, notice, start };
 }
 
 /** Starts `lightsout serve`, and returns its process and URL when it answers. */
-async function serve({ env, file }) {
+async function serve({ atEnd = onTestFinished, env, file }) {
   const child = spawn(process.execPath, ["config/main.ts", "serve", "--config", file], {
     env: { ...env, LIGHTSOUT_LISTEN: "127.0.0.1:0", NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE },
   });
-  onTestFinished(() => void child.kill("SIGKILL"));
+  atEnd(() => void child.kill("SIGKILL"));
   let output = "";
   for (const stream of [child.stdout, child.stderr])
     stream.on("data", (chunk) => {
       output += chunk;
     });
-  await expect.poll(() => output, { timeout: 90_000 }).toMatch(/serves at \S+\n/);
+  await vi.waitFor(() => expect(output).toMatch(/serves at \S+\n/), { timeout: 90_000 });
   return Object.assign(child, { url: /serves at (\S+)/.exec(output)[1] });
 }
 
@@ -164,8 +164,11 @@ test("repeated crashes notify once and delay the heartbeat, until a process has 
 });
 
 /** Kills `serve` three times while a function's step is executing. */
-async function killThreeTimes(store: string): Promise<void> {
-  const site = await createSite(`site: home\ngrace: 10m\n${store}\nfunctions: ./own\n${valid}\nnotify: { heartbeat: "\${env:HOOK}" }`);
+async function killThreeTimes({ expect, onTestFinished }: TestContext, store: string): Promise<void> {
+  const site = await createSite(
+    `site: home\ngrace: 10m\n${store}\nfunctions: ./own\n${valid}\nnotify: { heartbeat: "\${env:HOOK}" }`,
+    onTestFinished,
+  );
   const { env, folder, hook } = site;
   mkdirSync(join(folder, "own"), { mode: 0o700 });
   const source = `import { defineFunction, defineMachineEvent } from "lightsout";
@@ -203,10 +206,12 @@ async function killThreeTimes(store: string): Promise<void> {
   await until(async () => (await get(`/v1/runs/${run}`)).summary.status).toBe("finished");
 }
 
-test("promise 22: serve reports that it keeps restarting, and parks the run that was executing", () => killThreeTimes(""));
+// Both tests mostly wait until the lease of a killed instance has expired.
+test.concurrent("promise 22: serve reports that it keeps restarting, and parks the run that was executing", (context) =>
+  killThreeTimes(context, ""));
 
-test("promise 22: so it does with a real nats-server as the store", { tags: "peer", timeout: 300_000 }, async (context) => {
+test.concurrent("promise 22: so it does with a real nats-server as the store", { tags: "peer", timeout: 300_000 }, async (context) => {
   const nats = await startNatsServer(peerFor(context, "nats-server"));
   context.onTestFinished(() => nats.close());
-  await killThreeTimes(`store: nats://${nats.url}`);
+  await killThreeTimes(context, `store: nats://${nats.url}`);
 });

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it, onTestFinished, vi } from "vitest";
+import { expect, it, type TestContext, vi } from "vitest";
 import { scaledClock } from "#events/util/clock.ts";
 import { createRack } from "#test/lab/rack.ts";
 import { memoryFolder } from "#test/memory-folder.ts";
@@ -12,7 +12,7 @@ import { type Lab, runSuite } from "./suite.ts";
 const scale = 8;
 const flags = "--talosconfig talosconfig --kubeconfig kubeconfig --cluster lab --to v1.13.9 --minutes 2".split(" ");
 
-async function startCluster(seed = 1) {
+async function startCluster({ onTestFinished }: TestContext, seed = 1) {
   const clock = scaledClock(scale);
   const box = { bmc: "none", model: "Box", bootMs: 15_000, version: "v1.13.8" } as const;
   const rack = await createRack({
@@ -54,22 +54,22 @@ async function startCluster(seed = 1) {
   return { folder, lab, run };
 }
 
-it("passes against the lab", async () => {
-  const { run } = await startCluster();
+it.concurrent("passes against the lab", async (context) => {
+  const { run } = await startCluster(context);
   expect(await run()).toEqual(["ok init", "ok diff", "ok apply", "ok bad-apply", "ok repair", "ok snapshot", "ok upgrade"]);
 });
 
-it("runs selected steps, and passes its environment to no child", async () => {
-  const { lab, run } = await startCluster();
+it.concurrent("runs selected steps, and passes its environment to no child", async (context) => {
+  const { lab, run } = await startCluster(context);
   Object.assign(lab, { hangKubelet: undefined });
   vi.stubEnv("NODE_OPTIONS", "--no-such-option");
-  onTestFinished(() => void vi.unstubAllEnvs());
+  context.onTestFinished(() => void vi.unstubAllEnvs());
   expect(await run("--steps", "repair")).toEqual(["ok init", "ok repair"]);
 });
 
-it("refuses another cluster before it starts Lightsout", async () => {
-  const { folder, run } = await startCluster();
-  const other = await startCluster(100);
+it("refuses another cluster before it starts Lightsout", async (context) => {
+  const { folder, run } = await startCluster(context);
+  const other = await startCluster(context, 100);
   await expect(run("--cluster", "test")).rejects.toThrow('cp1 is in the cluster "lab", not "test"');
   await expect(run("--talosconfig", join(other.folder, "talosconfig"))).rejects.toThrow("Talos on cp1 cannot be read");
   await expect(run("--kubeconfig", join(other.folder, "kubeconfig"))).rejects.toThrow("different boot ids");

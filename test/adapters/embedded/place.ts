@@ -4,8 +4,8 @@ import { onTestFinished } from "vitest";
 import { memoryFolder } from "#test/memory-folder.ts";
 
 /** The path for a store in a new folder, which is removed when the test ends. */
-export async function newPlace(): Promise<string> {
+export async function newPlace(atEnd = onTestFinished): Promise<string> {
   const folder = memoryFolder("lightsout-");
-  onTestFinished(() => rm(folder, { recursive: true, force: true }));
+  atEnd(() => rm(folder, { recursive: true, force: true }));
   return join(folder, "store.db");
 }
