@@ -11,7 +11,7 @@ import { settleNode } from "./steps/settle.ts";
 export default defineRunbook(
   {
     id: "drift-repair",
-    revision: 6,
+    revision: 7,
     ifInterrupted: beginningAnew,
     on: driftFound,
     acts: ["settle-node"],

@@ -14,7 +14,7 @@ import { allowGpuPods } from "./steps/gpu-pods.ts";
 export default defineRunbook(
   {
     id: "gpu-release",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: gpuReleaseRequested,
     acts: ["settle-node"],

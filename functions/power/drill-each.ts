@@ -12,7 +12,7 @@ import { drillsQuestion, planDrills } from "./steps/drill/drill-plan.ts";
 export default defineRunbook(
   {
     id: "drill-each",
-    revision: 5,
+    revision: 6,
     on: drillsRequested,
     timeout: "30d",
     traits: {

@@ -9,7 +9,7 @@ import { confirmSilence, cordonSilent, evictPods, findStatelessPods, reportEvict
 export default defineRunbook(
   {
     id: "evict-early",
-    revision: 1,
+    revision: 2,
     on: nodeSilent,
     timeout: "15m",
     // This runbook declares no actions, so it claims no machine: it never waits for a recovery, and no recovery waits for it.

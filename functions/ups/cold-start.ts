@@ -9,7 +9,7 @@ import { planColdStart } from "../shared/steps/cold-start-plan.ts";
 export default defineRunbook(
   {
     id: "cold-start",
-    revision: 4,
+    revision: 5,
     ifInterrupted: beginningAnew,
     on: coldStartRequested,
     traits: { operation: "a cold start", startsRuns: true, preview: previewColdStart },
