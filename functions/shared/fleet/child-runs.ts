@@ -41,7 +41,7 @@ export interface ChildRuns {
    * The plan that a person approved in the run that emitted this event, while that run is still open. `undefined` if the event was not
    * emitted by the given step of such a run, whatever its source claims.
    */
-  agreed(event: { readonly source: string; readonly id: string }, given: ApprovedStep): Promise<Json | undefined>;
+  agreed(event: Pick<CloudEvent, "id" | "lsdoor" | "source">, given: ApprovedStep): Promise<Json | undefined>;
   /** The state of a run; `undefined` before it has started, and after it has ended. */
   openRun(run: string): Promise<RunSummary | undefined>;
   /** Like `openRun`, for the run that emitted this event. */
@@ -155,7 +155,9 @@ export function createChildRuns(options: {
     endsWithTimeout: (event) => traitsOf(options.functionOf(event)).ifParentTimesOut === "cancel",
     heldBy: async (run) => (await runs.unfinished(run))?.guard,
     isTurnOf: async (run, queue) => (await createSlot(queue, { reservations, runs, now }).take(run)) === undefined,
-    async agreed({ source, id }, given) {
+    async agreed({ id, lsdoor, source }, given) {
+      // A sender can copy the source and id of a parent's event, but Lightsout then records the ingress through which it came.
+      if (lsdoor !== undefined) return undefined;
       const by = runOfSource(site, source);
       if (by === undefined || ![given.emitted, secondAttempt(given.emitted)].some((name) => id === stableId(by, name))) return undefined;
       const summary = await runs.unfinished(by);

@@ -34,10 +34,9 @@ export async function approvedWorkloads(
   const rollout = Object.entries(subjects).find(([, subject]) => subject.event.type === event?.type);
   if (!event || !rollout) return [];
   const [id, { approvalStep, childStep, event: definition }] = rollout;
-  const plan = await childRuns?.agreed(event, { function: id, asked: approvalStep, emitted: childStep(machine) });
-  const names = (plan as RolloutPlan | undefined)?.workloads?.localVolumes?.names;
-  if (!names) return [];
-  // A sender can copy the source and id of a rollout's event, but Lightsout then records the ingress through which the event came.
+  // Only the journal has the whole event.
   const [first] = (await childRuns?.journalOf?.(run, definition)) ?? [];
-  return first?.is === "started" && first.event.lsdoor === undefined ? names : [];
+  if (first?.is !== "started") return [];
+  const plan = await childRuns?.agreed(first.event, { function: id, asked: approvalStep, emitted: childStep(machine) });
+  return (plan as RolloutPlan | undefined)?.workloads?.localVolumes?.names ?? [];
 }
