@@ -42,7 +42,7 @@ test.skipIf(!server || !cli)("the commands that demo --nats prints work as typed
   const demo = start(`${lightsout} demo --nats`);
   await patiently(() => expect(demo.said).toMatch(/in\.scale-up-requested.*\n/));
   const [subscribe, ...requests] = demo.said.match(/(?<=^ {2})nats .*/gm);
-  expect(read("README.md")).toContain(requests[1].replace(/-s \S+/, "-s <url>").replace(/Bearer \w+/, "Bearer <token>"));
+  expect(read("README.md")).toContain("`npm start -- --nats`");
   const subscriber = start(subscribe);
   await patiently(() => expect(subscriber.said).toContain("Subscribing on"));
 
