@@ -1,3 +1,4 @@
+// FreeIPMI needs more than our client does: the granted privilege in each response that has one, an SDR record, and Get Channel Info.
 import type { CipherSuite } from "#adapters/power/ipmi/algorithms.ts";
 import type { Host, HostAction, HostLogEntry } from "./host.ts";
 import { partNames } from "./host-faults.ts";
