@@ -8,13 +8,14 @@ import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { loadAssets } from "#adapters/dashboard/assets.ts";
 import { addressOf } from "#test/bench/fleet-rig.ts";
+import { taughtFunctions } from "#test/docs/taught-functions.ts";
 import { canBoot, inBootedHost } from "#test/peers/booted-host.ts";
 import { peerFor } from "#test/peers/peer.ts";
 import { forge, version } from "./forge.ts";
 import { node, read, root, runIn } from "./install.ts";
 
 const page = read("docs/how-to/write-a-function.md");
-const files = [...page.matchAll(/^```ts\n\/\/ (own\/\S+)\n([\s\S]*?)^```$/gm)].map(([, name = "", text = ""]) => ({ name, text }));
+const files = taughtFunctions(root);
 
 /** The package is installed here: outside of the checkout, with a space in the path, and next to the function of the page on functions. */
 const home = mkdtempSync(join(tmpdir(), "lightsout package-"));
@@ -43,7 +44,7 @@ beforeAll(async () => {
   await run("npm", ["ci", "--omit=dev", "--prefer-offline", "--no-audit", "--no-fund"]);
 
   mkdirSync(join(home, "own"));
-  for (const { name, text } of files) writeFileSync(join(home, name), text);
+  for (const [name, text] of files) writeFileSync(join(home, "own", name), text);
 });
 
 test("an installed package runs the demo, which ends with its proof and prints nothing else", async () => {
@@ -199,14 +200,14 @@ test("it takes less than 160 MB with all packages that it needs", async () => {
 });
 
 test("the function and the tests on the page about functions compile with the types of the package", async () => {
-  expect(files.map(({ name }) => name)).toEqual([
-    "own/nic-stuck.ts",
-    "own/nic-stuck.test.ts",
-    "own/canary-rollout.ts",
-    "own/canary-rollout.test.ts",
-    "own/nightly-power.ts",
-    "own/disk-ticket.ts",
-    "own/cold-boot.ts",
+  expect([...files.keys()].toSorted()).toEqual([
+    "canary-rollout.test.ts",
+    "canary-rollout.ts",
+    "cold-boot.ts",
+    "disk-ticket.ts",
+    "nic-stuck.test.ts",
+    "nic-stuck.ts",
+    "nightly-power.ts",
   ]);
   const options = /^node_modules\/\.bin\/tsc (.+)$/m.exec(page)?.[1];
   await run("sh", ["-c", `"${root}node_modules/.bin/tsc" --typeRoots "${root}node_modules/@types" ${options}`], join(home, "own"));

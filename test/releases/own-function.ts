@@ -3,17 +3,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadFunctions } from "#config/wire/functions.ts";
 import type { FunctionSpec } from "#events";
+import { taughtFunctions } from "#test/docs/taught-functions.ts";
 
 /** The files end in `.txt`, so that no tool takes them for ours. */
 const folderOf = (version: string): string => join(import.meta.dirname, version, "own");
 
 /** Stores the function and the tests that the manual of the checkout in `root` teaches. */
 export function writeOwnFunction(version: string, root: string): void {
-  const page = readFileSync(join(root, "docs/how-to/write-a-function.md"), "utf8");
   rmSync(folderOf(version), { recursive: true, force: true });
   mkdirSync(folderOf(version), { recursive: true });
-  for (const [, name, code = ""] of page.matchAll(/^```ts\n\/\/ own\/(\S+)\n(.*?)^```/gms))
-    writeFileSync(join(folderOf(version), `${name}.txt`), code);
+  for (const [name, code] of taughtFunctions(root)) writeFileSync(join(folderOf(version), `${name}.txt`), code);
 }
 
 /** The files that a release's manual taught, by name. */
