@@ -118,7 +118,7 @@ export function createLog(link: Link, site: string, ackWait: number): Log {
       });
     },
     // After a subject is purged, nats-server 2.9.10 skips the next record of a consumer that is still processing one (2.15.2 does not).
-    // This is safe only because the purged streams, journals and dead letters, have no such consumer.
+    // So never purge the stream of events, which has durable consumers.
     async purge(stream, subject, { keep = 0 } = {}) {
       const filter = natsSubject(site, stream, subject);
       const options = keep === 0 ? { filter } : { filter, keep };

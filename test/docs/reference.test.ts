@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { builtinList } from "#test/runner/builtin-list.ts";
-import { read } from "./pages.ts";
+import { files, read } from "./pages.ts";
 import { generatedPages, tables, written } from "./tables.ts";
 
 const pages = generatedPages.map((name) => ({ name, text: readFileSync(new URL(`../../${name}`, import.meta.url), "utf8") }));
@@ -23,4 +23,11 @@ test("the commands include one that also has subcommands, and not the one for co
 
 test("functions/builtin.ts lists every described runbook (npm run generate writes it)", () => {
   expect(read("functions/builtin.ts")).toBe(builtinList());
+});
+
+test("every promise of the runtime has a test, and no test names another promise", () => {
+  const promised = read("docs/contributing/promises.md").match(/(?<=^### )\d+/gm);
+  const named = files("test/**/*.test.ts").flatMap((file) => [...read(file).matchAll(/["`]promise ([\d and]+): /g)]);
+  const tested = named.flatMap(([, numbers]) => numbers.split(" and "));
+  expect(new Set(tested)).toEqual(new Set(promised));
 });
