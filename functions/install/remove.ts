@@ -51,10 +51,12 @@ export default defineRunbook(
     const facts = await agreeToRemoval(request, step, ports);
     const snapshot = facts.member ? await takeSnapshot(step, ports) : undefined;
 
-    const agreedStep = whileAgreed(facts, step, ports);
-    const proof = isRunning(facts) ? await shutDownRunning(facts, snapshot, agreedStep, ports) : await fenceDead(facts, agreedStep, ports);
-    await removeLeftoverMember(facts, snapshot, agreedStep, ports);
-    await deleteNode(facts, proof, agreedStep, ports);
+    const premise = whileAgreed(facts, step, ports);
+    const proof = isRunning(facts)
+      ? await shutDownRunning(facts, snapshot, premise, step, ports)
+      : await fenceDead(facts, premise, step, ports);
+    await removeLeftoverMember(facts, snapshot, premise, step, ports);
+    await deleteNode(facts, proof, premise, step, ports);
     step.endsAs(undefined, await recordRemoval(facts, request.reason, step, ports));
   },
 );

@@ -135,7 +135,7 @@ async function powerOffUnlessRestarted(
   if (wasOff && drain.skipped !== undefined) return undefined;
 
   const restartedSince = wasOff ? onSince(boot.restartedSince, machine) : boot.restartedSince;
-  const { code, result, seen } = await switchOff(machine, hard, step, ports, restartedSince);
+  const { code, result, seen } = await switchOff(machine, hard, step, ports, { since: restartedSince });
   if (code === "restarted") return { message: seen };
 
   // If somebody else powered the machine off during the run, they may be working on it.

@@ -10,6 +10,7 @@ import { cordonAndDrain } from "../shared/steps/drain.ts";
 import { startGuests } from "../shared/steps/guests.ts";
 import { agreeToCut, cutMains } from "../shared/steps/mains.ts";
 import type { HowToCut } from "../shared/steps/outlets.ts";
+import type { Premise } from "../shared/steps/premise.ts";
 import { type Before, cordon, noteBefore, orBackInService, proveReturned, untilTheClusterAnswers } from "../shared/steps/service.ts";
 import { restoreIfAsleep } from "../shared/steps/sleeper.ts";
 import { halt } from "../shared/steps/switch-off.ts";
@@ -65,7 +66,7 @@ export default defineRunbook(
     // A running machine cannot be drained without the Kubernetes API, so the run waits for an unreachable API only if the machine is
     // running.
     const before = await noteBefore(machine, step, ports, { unlessAway: condition !== "runs" });
-    await cordonOrDrain(revival, condition, { before, hard }, ports);
+    await cordonOrDrain(revival, condition, { before, hard }, step, ports);
     await shutDownAndCut(revival, condition, step, ports);
 
     const answers = await returnToDesiredState(machine, before, step, ports);
@@ -81,8 +82,8 @@ interface Revival {
   readonly machine: string;
   /** Throws if the outlets no longer need to be turned off, or must not be. */
   readonly revivable: (signal: AbortSignal) => ReturnType<typeof requireRevivable>;
-  /** The `Step` for actions that must not be sent once the BMC responds. */
-  readonly whileSilentStep: Step;
+  /** Stops an action, or withdraws an approval request, once the BMC responds. */
+  readonly whileSilent: Premise;
 }
 
 /** Asks for approval to power-cycle the outlets. The answer may take hours, so the BMC is checked before and after it. */
@@ -93,42 +94,39 @@ async function agreeToRevive(machine: string, restartText: string, step: Step, p
     ? "All its guests lose power, without a drain"
     : "A running machine is drained and shut down first";
   const ask = `The BMC of ${machine} does not answer (${silence}; ${restartText}). Turn the machine's outlets off and on once, to revive it? ${effect}.`;
-  const whileSilentStep = whileBmcIsSilent(machine, step, ports);
-  // `whileSilentStep` withdraws the approval request when the BMC responds.
-  await agreeToCut(machine, ask, whileSilentStep, ports, { needless: neverNeedless });
+  const whileSilent = whileBmcIsSilent(machine, step, ports);
+  await agreeToCut(machine, ask, step, ports, { premise: whileSilent, needless: neverNeedless });
   await step.read("see that its BMC is still silent", revivable);
-  return { machine, revivable, whileSilentStep };
+  return { machine, revivable, whileSilent };
 }
 
 /** Drains a running machine. A hung machine cannot be drained, so it is only cordoned. A machine that is meant to be off needs neither. */
 async function cordonOrDrain(
-  { machine, whileSilentStep }: Revival,
+  { machine, whileSilent }: Revival,
   condition: Condition,
   { before, hard }: { readonly before: Before; readonly hard: boolean },
+  step: Step,
   ports: Ports,
 ): Promise<void> {
   if (condition === "runs") {
     if (hard) throw new RefusedError(`${machine} is running, so it must be drained and shut down first`, { hint: "Omit --hard" });
-    if (before.bootId !== null) await cordonAndDrain(machine, whileSilentStep, ports);
-    await detachedOrAgreed(machine, whileSilentStep, ports);
+    if (before.bootId !== null) await cordonAndDrain(machine, step, ports, { premise: whileSilent });
+    await detachedOrAgreed(machine, step, ports, { premise: whileSilent });
   } else if (condition === "hangs" && !ports.inventory.machine(machine).hypervisor)
-    await cordon(machine, whileSilentStep, ports, { unlessAway: hard });
+    await cordon(machine, step, ports, { premise: whileSilent, unlessAway: hard });
 }
 
 /** Shuts a running machine down, and turns its outlets off. A cut that is called off removes this run's cordon. */
-async function shutDownAndCut(
-  { machine, revivable, whileSilentStep }: Revival,
-  condition: Condition,
-  step: Step,
-  ports: Ports,
-): Promise<void> {
+async function shutDownAndCut({ machine, revivable, whileSilent }: Revival, condition: Condition, step: Step, ports: Ports): Promise<void> {
   // The drain may have taken a long time, so check again that the BMC still hangs.
   await orBackInService(machine, step, ports, () => step.read("see that it still needs the cut", revivable));
   let how: HowToCut = condition === "hangs" ? { first: whileItHangs(machine, ports) } : { isDown: true };
-  if (condition === "runs") how = await halt(machine, whileSilentStep, ports);
+  if (condition === "runs") how = await halt(machine, step, ports, { premise: whileSilent });
   await restoreIfAsleep(machine, step, ports);
   await disarmEarlier(machine, step, ports);
-  await orBackInService(machine, step, ports, () => cutMains(machine, condition === "runs" ? step : whileSilentStep, ports, how));
+  // A machine that this run has shut down is power-cycled even if its BMC responds by now.
+  const premise = condition === "runs" ? undefined : whileSilent;
+  await orBackInService(machine, step, ports, () => cutMains(machine, step, ports, { ...how, premise }));
 }
 
 /** Turns the outlets on, and returns the machine to service unless it is meant to be off. Returns whether its BMC responds again. */

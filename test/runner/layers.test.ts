@@ -76,3 +76,12 @@ test.each([
 ])("a third way to uncordon is rejected: %s", (source) => {
   expect(findLayerErrors("functions/power/steps/new.ts", source)).toEqual([expect.stringContaining("Use removeOwnCordon")]);
 });
+
+test.each([
+  "return {\n  ...step,\n  act,\n};",
+  "const asking = { ...wakeStep, approve };",
+  'const asking = { ...prefixed(step, "again: "), approve };',
+  "return Object.assign({}, run.step, { act });",
+])("a copy of step is rejected: %j", (source) => {
+  expect(findLayerErrors("functions/power/steps/new.ts", source)).toEqual([expect.stringContaining("copies step")]);
+});

@@ -42,10 +42,10 @@ export async function freePodsOfUnplugged(
   ports: Ports,
 ): Promise<boolean> {
   const step = prefixed(run, `${manualFencePrefix}${round}: `);
-  const checked = (act: Act): Act => whileConfirmed(act, loss, ports);
-  await cordonLost(machine, step, ports, checked);
+  const premise = { eachAct: (act: Act): Act => whileConfirmed(act, loss, ports) };
+  await cordonLost(machine, step, ports, { premise });
   try {
-    if (await releaseStorage(machine, step, { ...ports, power: confirmedPowers(ports) }, { checked, failIf })) return true;
+    if (await releaseStorage(machine, step, { ...ports, power: confirmedPowers(ports) }, { premise, failIf })) return true;
   } catch (error) {
     if (error instanceof StartedWhileFencedError) return true;
     throw error;

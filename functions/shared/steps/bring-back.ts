@@ -150,8 +150,8 @@ export async function untilBackThenAnew(run: RestartPorts): Promise<Sequel> {
     const node = await ports.cluster.node(machine, signal);
     return node?.ready === "true" && node.bootID !== before;
   };
-  const bootStep = evictingFailedPods(machine, step, ports);
-  if (await bootStep.until("it is back", isBack, { every: "2s", within: bootTimeout(machine, ports) })) return { is: "anew" };
+  const evicting = evictingFailedPods(machine, step, ports);
+  if (await step.until("it is back", evicting(isBack), { every: "2s", within: bootTimeout(machine, ports) })) return { is: "anew" };
   return { is: "park", why: `${machine} has not come back from its restart` };
 }
 

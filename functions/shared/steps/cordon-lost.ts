@@ -1,7 +1,7 @@
 import { DeniedError, DeviceError, RefusedError, type Step } from "#events";
 import type { PublicPorts } from "../define/define.ts";
+import { actUnder, type PremiseOption } from "./premise.ts";
 import { cordoning } from "./service.ts";
-import type { Adapt } from "./steps.ts";
 import { removeOwnCordon } from "./uncordon.ts";
 
 type CordonPorts = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
@@ -13,9 +13,9 @@ type CordonPorts = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
  * If the API accepts no writes at all, for example because etcd is full, the run waits. Without lease renewals, it could not verify that it
  * has forced off the right machine.
  */
-export async function cordonLost(machine: string, step: Step, ports: CordonPorts, checked: Adapt = (act) => act): Promise<void> {
-  const act = checked({ ...cordoning(machine, step, ports), mayFail: true });
-  const { failure, result, seen } = await step.act("cordon", act);
+export async function cordonLost(machine: string, step: Step, ports: CordonPorts, { premise }: PremiseOption = {}): Promise<void> {
+  const act = { ...cordoning(machine, step, ports), mayFail: true };
+  const { failure, result, seen } = await actUnder(premise, step, "cordon", act);
   if (result !== "left-undone") return;
   try {
     const why = failure ?? seen;
@@ -23,7 +23,7 @@ export async function cordonLost(machine: string, step: Step, ports: CordonPorts
       throw new RefusedError(`${machine} cannot be cordoned, and no Node is renewing its lease: ${why}`, {
         hint: "Check etcd: lightsout status",
       });
-    await step.act("cordon again", act, { attempts: 1 });
+    await actUnder(premise, step, "cordon again", act, { attempts: 1 });
   } catch (error) {
     // A write that got an error may have been stored.
     if (error instanceof RefusedError || error instanceof DeniedError) await removeOwnCordon(machine, step, ports);

@@ -1,6 +1,7 @@
 import { explain, resolvedIf, type Step } from "#events";
 import type { Ports } from "../define/define.ts";
 import { agreedTo, type Question } from "./agreed.ts";
+import { approveUnder, type PremiseOption } from "./premise.ts";
 import { orBackInService } from "./service.ts";
 
 /**
@@ -33,7 +34,7 @@ export async function untilDetached(machine: string, step: Step, ports: Ports): 
  * If the site has configured storage gates, waits for them before a drained machine is shut down, and asks for approval if they do not
  * clear. If the operator declines, the machine is returned to service.
  */
-export async function detachedOrAgreed(machine: string, step: Step, ports: Ports): Promise<void> {
+export async function detachedOrAgreed(machine: string, step: Step, ports: Ports, { premise }: PremiseOption = {}): Promise<void> {
   const found = ports.storage.hasGates ? await untilDetached(machine, step, ports) : undefined;
   if (found === undefined) return;
   const needless = resolvedIf(async (signal) => (await stillAttached(machine, ports, signal)) === undefined);
@@ -41,7 +42,7 @@ export async function detachedOrAgreed(machine: string, step: Step, ports: Ports
     steps: { read: "what is still attached", ask: "go on with this storage" },
     read: async (signal) => (await stillAttached(machine, ports, signal)) ?? null,
     ask: (attached, name) =>
-      step.approve(name, { ask: `${attached}. Shut it down anyway?`, plan: { machine, attached }, within: "4h", needless }),
+      approveUnder(premise, step, name, { ask: `${attached}. Shut it down anyway?`, plan: { machine, attached }, within: "4h", needless }),
     covers: (shown, now) => now === shown,
     needsNoApproval: (now) => now === null,
   };

@@ -1,6 +1,7 @@
 import type { BudgetRefusal, PodPreview } from "#adapters/cluster/port.ts";
 import { DeniedError, isDecidedByPerson, type Json, listed, type Needless, neverNeedless, resolvedIf, type Step } from "#events";
 import type { PublicPorts } from "../define/define.ts";
+import { approveUnder, type PremiseOption } from "./premise.ts";
 
 /** A `DrainReport` in the journal. `pods` names the pods that remain, and `left` has the same pods, each with the reason. */
 export type Drained = {
@@ -22,7 +23,7 @@ export interface Answers {
 }
 
 /** A drain that has left pods. */
-interface HoldUp {
+interface HoldUp extends PremiseOption {
   readonly machine: string;
   readonly report: Drained;
   readonly answers: Answers;
@@ -110,12 +111,12 @@ function podQuestion({ machine, report }: HoldUp): Question {
 
 async function ask(asked: Question, holdUp: HoldUp, step: Step, ports: Timing): Promise<boolean> {
   const { causes, name, plan, problem, question, remedy } = asked;
-  const { down, machine, retries } = holdUp;
+  const { down, machine, premise, retries } = holdUp;
   const warning = down && `Down until ${machine} is uncordoned: ${listed([...new Set(down)])}.`;
   const text = [warning, problem, retries && remedy, question].filter(Boolean).join(" ");
   const needless = retries ? unlessHeldUp(asked, holdUp, ports) : neverNeedless;
   try {
-    const { by } = await step.approve(name, { ask: text, plan, within: "4h", needless });
+    const { by } = await approveUnder(premise, step, name, { ask: text, plan, within: "4h", needless });
     return isDecidedByPerson({ who: by });
   } catch (error) {
     if (!(error instanceof DeniedError) || causes.length === 0) throw error;

@@ -5,6 +5,7 @@ import type { Ports, PublicPorts } from "../define/define.ts";
 import { approvedWorkloads } from "../probes/rollout-workloads.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { type Answers, askAboutDrain, type Drained, needsAnswer } from "./drain-questions.ts";
+import type { PremiseOption } from "./premise.ts";
 import { cordon, orBackInService } from "./service.ts";
 import { prefixed } from "./steps.ts";
 import { removeOwnCordon } from "./uncordon.ts";
@@ -22,6 +23,7 @@ export async function takeOutOfService(
   step: Step,
   ports: Switching,
   hard: boolean,
+  { premise }: PremiseOption = {},
 ): Promise<{
   readonly power: PowerStatus["state"];
   readonly undone?: string;
@@ -41,8 +43,8 @@ export async function takeOutOfService(
   const node = await step.read("find its Node", (signal) => nodeNow(machine, hard || power === "off", ports, signal));
   if (node === null) return { power };
   if (typeof node !== "string") return { power, undone: node.undone };
-  await cordon(machine, step, ports, { unlessAway: hard, instead: hardCommands(machine) });
-  const left = hard ? [] : await drain(machine, step, ports);
+  await cordon(machine, step, ports, { unlessAway: hard, instead: hardCommands(machine), premise });
+  const left = hard ? [] : await drain(machine, step, ports, { premise });
   return { power, isCordoned: true, ...(left.length > 0 && { left }) };
 }
 
@@ -68,9 +70,9 @@ async function nodeNow(
 }
 
 /** Cordons and drains a machine that stays on. Asks for approval if pods cannot be moved. */
-export async function cordonAndDrain(machine: string, step: Step, ports: Ports): Promise<void> {
-  await cordon(machine, step, ports);
-  await drain(machine, step, ports);
+export async function cordonAndDrain(machine: string, step: Step, ports: Ports, { premise }: PremiseOption = {}): Promise<void> {
+  await cordon(machine, step, ports, { premise });
+  await drain(machine, step, ports, { premise });
 }
 
 /** The first drain gives the pods ten minutes. Later drains are short, because each counts against the run's timeout. */
@@ -91,7 +93,7 @@ const mostFutileDrains = 5;
  * withdrawn when its cause has ended or a pod can be evicted, and the machine is then drained again. While a request is open, evictions are
  * only dry runs, so that the guards check every real eviction. Returns the pods that remain, each with the reason.
  */
-export async function drain(machine: string, step: Step, ports: Serving): Promise<readonly string[]> {
+export async function drain(machine: string, step: Step, ports: Serving, { premise }: PremiseOption = {}): Promise<readonly string[]> {
   const answers: Answers = { budgets: new Set(), pods: new Set(), postponed: new Set() };
   const readApprovals = async (): Promise<DrainApprovals> => ({
     workloads: await approvedWorkloads(machine, step.self.run, ports),
@@ -108,8 +110,8 @@ export async function drain(machine: string, step: Step, ports: Serving): Promis
     futile = report.left.length < fewest ? 0 : futile + 1;
     fewest = Math.min(fewest, report.left.length);
     const down = needsAnswer(report, answers) ? report.down : undefined;
-    const areBack = down && (await restartPinnedPods(machine, down, prefixed(roundStep, "for the wait: "), ports));
-    const holdUp = { machine, report, answers, preview, retries: futile < mostFutileDrains, down: areBack ? undefined : down };
+    const areBack = down && (await restartPinnedPods(machine, down, prefixed(roundStep, "for the wait: "), ports, { premise }));
+    const holdUp = { machine, report, answers, preview, premise, retries: futile < mostFutileDrains, down: areBack ? undefined : down };
     const isAgreed = await orBackInService(machine, step, ports, () => askAboutDrain(holdUp, roundStep, ports));
     if (isAgreed && !report.postponed && !down) return report.left;
   }
@@ -152,7 +154,13 @@ function evict(machine: string, { deadlineMs, readApprovals, timeout }: Round, s
  * Starts the pinned pods again that a drain has evicted before it got stuck, and returns whether they are back. The Node is uncordoned only
  * until they are scheduled, because CloudNativePG and Longhorn release their budgets only on a cordoned Node.
  */
-async function restartPinnedPods(machine: string, workloads: readonly string[], step: Step, ports: Serving): Promise<boolean> {
+async function restartPinnedPods(
+  machine: string,
+  workloads: readonly string[],
+  step: Step,
+  ports: Serving,
+  { premise }: PremiseOption,
+): Promise<boolean> {
   // An inherited cordon may keep pods off a broken machine.
   if (step.self.marks.includes("cordon")) return false;
   const areBack = async (signal: AbortSignal): Promise<boolean> => {
@@ -163,6 +171,6 @@ async function restartPinnedPods(machine: string, workloads: readonly string[], 
   // A workload may have had other pods here, so give the scheduler its longest backoff in any case.
   await step.sleep("Wait for the scheduler", "10s");
   const isDone = await step.until("Wait for the pinned pods", areBack, { every: "2s", within: "2m" });
-  await cordon(machine, step, ports);
+  await cordon(machine, step, ports, { premise });
   return isDone === true;
 }

@@ -16,6 +16,7 @@ import { takesDown } from "../rules/acts.ts";
 import { needsDrain } from "../rules/journals.ts";
 import { detachedOrAgreed } from "./detached.ts";
 import { cordonAndDrain } from "./drain.ts";
+import { actUnder, type PremiseOption } from "./premise.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { prefixed } from "./steps.ts";
 
@@ -32,17 +33,17 @@ export async function actWhenDrained(
   act: Act,
   step: Step,
   ports: Ports,
-  options?: Parameters<Step["act"]>[2],
+  { premise, ...options }: Parameters<Step["act"]>[2] & PremiseOption = {},
 ): Promise<ActOutcome> {
   const { machine, verb } = act;
   // A plan has not really cordoned the Node.
-  if (step.self.isPlan) return await step.act(name, act, options);
+  if (step.self.isPlan) return await actUnder(premise, step, name, act, options);
   const checked = (isAgain: boolean) => {
     // Pets do not count if the action takes the machine down, because the guard `pet` asks for approval before such an action.
     const counts = (pod: PodView) => !(pod.irreplaceable === "pet" && takesDown(act)) && (!isAgain || cannotReturn(pod));
     return whileDrained(act, async (signal) => (await podsSinceDrain(machine, step, ports, signal)).some(counts), ports);
   };
-  let outcome = await step.act(name, checked(false), options);
+  let outcome = await actUnder(premise, step, name, checked(false), options);
   for (let drains = 1; needsDrain(outcome.code); drains += 1) {
     if (drains > mostDrains) {
       const what = outcome.code === "not-cordoned" ? "uncordons its Node" : "starts pods on it";
@@ -51,9 +52,9 @@ export async function actWhenDrained(
       });
     }
     const retryStep = prefixed(step, `${name}, try ${drains + 1}: `);
-    await cordonAndDrain(machine, retryStep, ports);
-    await detachedOrAgreed(machine, retryStep, ports);
-    outcome = await retryStep.act(name, checked(true), options);
+    await cordonAndDrain(machine, retryStep, ports, { premise });
+    await detachedOrAgreed(machine, retryStep, ports, { premise });
+    outcome = await actUnder(premise, retryStep, name, checked(true), options);
     // The runbook counts the time without power from the first attempt, so a later attempt must wait for that time here.
     if (!needsDrain(outcome.code) && switchesOff(verb))
       await retryStep.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);

@@ -2,6 +2,7 @@
 // with a backoff of up to 15 minutes, but replaces an evicted pod at once.
 import { ignoreDeviceFailure, type Step, withTimeout } from "#events";
 import type { PublicPorts } from "../define/define.ts";
+import type { AdaptProbe } from "./steps.ts";
 
 type Evicting = Pick<PublicPorts, "cluster"> & Partial<Pick<PublicPorts, "history" | "restrictions">>;
 
@@ -12,12 +13,12 @@ const timeoutMs = 10_000;
 const roundsPerBoot = 3;
 
 /**
- * Wraps `step` so that its waits also evict the machine's Failed DaemonSet pods. Use it for every wait that follows a boot: the Node's
- * readiness, its GPUs and Talos's own readiness may all depend on such a pod. A failed eviction is retried, and never fails the wait.
+ * Returns a wrapper that makes a probe also evict the machine's Failed DaemonSet pods. Use it for every wait that follows a boot: the
+ * Node's readiness, its GPUs and Talos's own readiness may all depend on such a pod. A failed eviction is retried, and never fails the wait.
  */
-export function evictingFailedPods(machine: string, step: Step, { cluster, history, restrictions }: Evicting): Step {
+export function evictingFailedPods(machine: string, step: Step, { cluster, history, restrictions }: Evicting): AdaptProbe {
   // A site's function that calls a public fragment may lack these ports.
-  if (step.self.isPlan || cluster.absent || !history || !restrictions) return step;
+  if (step.self.isPlan || cluster.absent || !history || !restrictions) return (probe) => probe;
   const rounds = new Map<string, number>();
   let listedAt = Number.NEGATIVE_INFINITY;
 
@@ -32,19 +33,15 @@ export function evictingFailedPods(machine: string, step: Step, { cluster, histo
     if (refusals.includes(undefined)) rounds.set(bootId, done + 1);
   };
 
-  const until: Step["until"] = (name, probe, options) => {
-    const probeAndEvict = async (signal: AbortSignal) => {
-      let isMet = false;
-      try {
-        const found = await probe(signal);
-        isMet = Boolean(found);
-        return found;
-      } finally {
-        const isDue = isMet || Math.abs(history.now() - listedAt) >= intervalMs;
-        if (isDue && !signal.aborted) await evict(withTimeout(signal, timeoutMs)).catch(ignoreDeviceFailure);
-      }
-    };
-    return step.until(name, probeAndEvict, options);
+  return (probe) => async (signal) => {
+    let isMet = false;
+    try {
+      const found = await probe(signal);
+      isMet = Boolean(found);
+      return found;
+    } finally {
+      const isDue = isMet || Math.abs(history.now() - listedAt) >= intervalMs;
+      if (isDue && !signal.aborted) await evict(withTimeout(signal, timeoutMs)).catch(ignoreDeviceFailure);
+    }
   };
-  return { ...step, until };
 }

@@ -21,6 +21,7 @@ import { offUnlessUnproven } from "./off.ts";
 import { leasesOf, onlyItWentSilent } from "./other-nodes.ts";
 import { forceOff } from "./power.ts";
 import { pressButtonBefore } from "./power-button.ts";
+import { actUnder, type PremiseOption } from "./premise.ts";
 import { patience, releaseStorage, StartedWhileFencedError } from "./release-storage.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { type Adapt, type FailIf, outageAttempts } from "./steps.ts";
@@ -36,10 +37,10 @@ const bmcPatience: Duration = "3m";
 type ForOutlets = "mains" | "drills" | "restrictions";
 
 /** The checks and the gentler attempt that a caller adds to a fence. */
-export interface Precautions {
+export interface Precautions extends PremiseOption {
   /** The machine is still reachable, so its power button is pressed first. */
   readonly buttonFirst?: boolean | undefined;
-  /** Adds the caller's last checks to each request that powers the machine off. */
+  /** Adds the caller's last checks to each request that powers the machine off through its BMC. */
   readonly checked?: Adapt;
   /** Is checked while the run waits for the pods and volumes. */
   readonly failIf?: FailIf;
@@ -70,7 +71,8 @@ export async function fence(
 ): Promise<{ readonly isRevival: boolean; readonly isProven: boolean }> {
   const ports = given as PowerCutPorts;
   step = withBackstop(step);
-  await cordonLost(machine, step, ports);
+  const { failIf, premise } = precautions;
+  await cordonLost(machine, step, ports, { premise });
   const others = await step.read("note which other nodes serve", (signal) => servingNodes(machine, ports, signal), {
     attempts: outageAttempts,
   });
@@ -84,7 +86,7 @@ export async function fence(
   const witnesses = cut.by === "BMC" ? (cut.serving ?? others) : undefined;
   const hasWaited = cut.by === "nobody" && (await wasOffLongEnough?.());
   const isProven = cut.by === "outlets" ? cut.isProof : hasWaited || (await staysOff(machine, witnesses, step, ports));
-  if (isProven) await releaseStorage(machine, step, ports, { failIf: precautions.failIf });
+  if (isProven) await releaseStorage(machine, step, ports, { failIf, premise });
   return { isProven, isRevival: cut.by === "outlets" && !isCutByOutlets(ports.inventory.machine(machine)) };
 }
 
@@ -136,15 +138,15 @@ type PowerCut =
 /** Forces the machine off through its BMC. The outlets are used if no BMC can do that, or if the BMC fails and an operator approves. */
 async function cutPower(machine: string, precautions: Precautions, step: Step, ports: PowerCutPorts): Promise<PowerCut> {
   const facts = ports.inventory.machine(machine);
-  if (isCutByOutlets(facts)) return await byOutlets(machine, step, ports);
+  if (isCutByOutlets(facts)) return await byOutlets(machine, precautions, step, ports);
   const { cut, hasFailed } = await byBmc("power off", machine, { ...precautions, within: facts.mains && bmcPatience }, step, ports);
   if (!hasFailed) return cut;
-  if (await mayCutMains(machine, step, ports)) return await byOutlets(machine, step, ports);
+  if (await mayCutMains(machine, precautions, step, ports)) return await byOutlets(machine, precautions, step, ports);
   return (await byBmc("power off again", machine, { ...precautions, buttonFirst: false }, step, ports)).cut;
 }
 
-async function byOutlets(machine: string, step: Step, ports: PowerCutPorts): Promise<PowerCut> {
-  const { isProof, result } = await cutMains(machine, step, ports);
+async function byOutlets(machine: string, { premise }: Precautions, step: Step, ports: PowerCutPorts): Promise<PowerCut> {
+  const { isProof, result } = await cutMains(machine, step, ports, { premise });
   return result === "already" ? { by: "nobody" } : { by: "outlets", isProof };
 }
 
@@ -152,7 +154,7 @@ async function byOutlets(machine: string, step: Step, ports: PowerCutPorts): Pro
 async function byBmc(
   name: string,
   machine: string,
-  { buttonFirst, checked = (act) => act, within }: Precautions & { readonly within?: Duration | undefined },
+  { buttonFirst, checked = (act) => act, premise, within }: Precautions & { readonly within?: Duration | undefined },
   step: Step,
   ports: PowerCutPorts,
 ): Promise<{ readonly cut: PowerCut; readonly hasFailed: boolean }> {
@@ -164,9 +166,10 @@ async function byBmc(
     serving = await servingNodes(machine, ports, signal).catch(onDeviceFailure(serving));
     return off.observe(signal);
   };
-  const pressed = buttonFirst ? await pressButtonBefore({ ...off, before }, checked, step, ports) : undefined;
+  const pressed = buttonFirst ? await pressButtonBefore({ ...off, before }, checked, step, ports, { premise }) : undefined;
   // If the button has worked, `serving` must keep the Nodes from the time when the machine was still running.
-  const { result } = await step.act(name, checked({ ...off, ...(pressed !== "done" && { before }), ...(within && { within }) }));
+  const act = checked({ ...off, ...(pressed !== "done" && { before }), ...(within && { within }) });
+  const { result } = await actUnder(premise, step, name, act);
   const wasOff = result === "already" && (pressed ?? "already") === "already";
   const cut: PowerCut = wasOff ? { by: "nobody" } : { by: "BMC", serving };
   return { cut, hasFailed: result === "left-undone" };
@@ -208,7 +211,7 @@ async function staysOff(machine: string, others: readonly string[] | undefined, 
  * Asks an operator whether to turn off the outlets of an unresponsive machine whose BMC has failed. Returns false if the outlets cannot be
  * used, or if the BMC recovers before anybody answers.
  */
-async function mayCutMains(machine: string, step: Step, ports: PowerCutPorts): Promise<boolean> {
+async function mayCutMains(machine: string, { premise }: Precautions, step: Step, ports: PowerCutPorts): Promise<boolean> {
   const found = await step.read("see whether its outlets can cut it", async (signal) => {
     // The BMC needs power from the outlets, so they would have to be turned on again although the machine is meant to stay off.
     if (await ports.restrictions.isMeantToBeOff(machine)) return null;
@@ -224,7 +227,7 @@ async function mayCutMains(machine: string, step: Step, ports: PowerCutPorts): P
   const needless = async (signal: AbortSignal) => (await isBack(signal)) || (found.isSilent && bmcAnswers(machine, ports, signal));
   const fails = found.isSilent ? "does not answer" : "cannot power it off";
   const ask = `${machine} stopped responding, and its BMC ${fails}. Turn its outlets off and on once, to recover the machine and the BMC?`;
-  const { by } = await agreeToCut(machine, ask, step, ports, { needless, doneWhenOvertaken: true });
+  const { by } = await agreeToCut(machine, ask, step, ports, { needless, premise, doneWhenOvertaken: true });
   if (await step.read("see whether it is back", isBack))
     throw new RefusedError(`${machine} is Ready: there is nothing to recover`, { code: needlessCode });
   return isDecidedByPerson({ who: by });

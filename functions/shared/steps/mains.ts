@@ -17,6 +17,7 @@ import { afterCut, cutQuestion } from "../rules/journals.ts";
 import { concernsOf, isCutByOutlets } from "../rules/mains.ts";
 import { leasesOf, onlyItWentSilent } from "./other-nodes.ts";
 import { type HowToCut, restoreMains, switchOutletsOff } from "./outlets.ts";
+import { approveUnder, type PremiseOption } from "./premise.ts";
 import type { Adapt } from "./steps.ts";
 
 // Turning outlets off has three layers: `cutMains` coordinates and verifies it, outlets.ts switches the outlets, and probes/ only reads.
@@ -34,7 +35,13 @@ type MoreOfQuestion = Pick<BuiltinApproval, "needless" | "doneWhenOvertaken"> & 
  * Asks an operator whether the machine's outlets may be turned off. The approval request names the outlets and any concerns about them, so
  * the guard `mains` does not ask again. Returns the plugs and PDUs that were approved.
  */
-export async function agreeToCut(machine: string, ask: string, step: Step, ports: PowerCutPorts, more: MoreOfQuestion) {
+export async function agreeToCut(
+  machine: string,
+  ask: string,
+  step: Step,
+  ports: PowerCutPorts,
+  { premise, ...more }: MoreOfQuestion & PremiseOption,
+) {
   const { concerns, outlets, staysOff } = await step.read("what is known of its outlets", async (signal) => {
     const [drill, outlets] = await Promise.all([ports.drills.of(machine), outletIds(machine, ports, signal)]);
     const staysOff = drill?.outlets !== undefined && !drill.startsWithMains;
@@ -43,7 +50,7 @@ export async function agreeToCut(machine: string, ask: string, step: Step, ports
   const notes = [...concerns, ...(staysOff ? ["it does not start automatically when power is restored"] : [])];
   const text = `${ask} This turns off ${Object.keys(outlets).join(" and ")}${notes.length === 0 ? "" : `. Note that ${notes.join("; ")}`}`;
   const plan = { ...more.plan, machine, outlets, settles: { mains: concerns } };
-  return { outlets, ...(await step.approve(cutQuestion, { ask: text, within: "24h", ...more, plan })) };
+  return { outlets, ...(await approveUnder(premise, step, cutQuestion, { ask: text, within: "24h", ...more, plan })) };
 }
 
 /** What was observed when a machine's outlets were turned off. */
@@ -70,6 +77,7 @@ export async function cutMains(
   ports: PowerCutPorts,
   { first = (act) => act, ...how }: HowToCut = {},
 ): Promise<Cut> {
+  const turnBackOn = () => restoreMains(machine, step, ports, { as: "back on", premise: how.premise });
   const isBmcSilent = async (signal: AbortSignal) => {
     await requireOutlets(machine, ports, signal);
     return !isCutByOutlets(ports.inventory.machine(machine)) && typeof (await askBmc(machine, ports, signal)) === "string";
@@ -90,20 +98,20 @@ export async function cutMains(
   const noting = isRevival && { each: notingRevival(machine, step, ports) };
   const outcome = await switchOutletsOff(machine, step, ports, { ...how, ...noting, first: (act) => first(looking(act)) }).catch(
     async (error: unknown) => {
-      if (error instanceof RefusedError || error instanceof DeniedError) await restoreMains(machine, step, ports, { as: "back on" });
+      if (error instanceof RefusedError || error instanceof DeniedError) await turnBackOn();
       throw error;
     },
   );
   if (outcome.result === "already") return { ...outcome, isProof: false };
   if (outcome.result === "left-undone") {
     if (isRevival) await withdrawRevivalIfPowered(machine, step, ports);
-    await restoreMains(machine, step, ports, { as: "back on" });
+    await turnBackOn();
     const what = outcome.isUnconfirmed ? "may have lost power, and its outlets are on again" : "was not disconnected from power";
     throw new TerminalError(`${machine} ${what}: ${outcome.seen}`, {
       hint: "Run `lightsout doctor` to check its outlets",
     });
   }
-  const checked = await checkCut(machine, seen, isRevival, step, ports);
+  const checked = await checkCut(machine, seen, isRevival, turnBackOn, step, ports);
   if (isRevival) await step.run("note the revival", () => ports.restrictions.setRevival(machine, step.self.run));
   return { ...outcome, ...checked };
 }
@@ -141,7 +149,14 @@ async function withdrawRevivalIfPowered(machine: string, step: Step, ports: Powe
   await step.run("check whether the revival counts", withdraw);
 }
 
-async function checkCut(machine: string, before: BeforeCut | null, isRevival: boolean, step: Step, ports: PowerCutPorts) {
+async function checkCut(
+  machine: string,
+  before: BeforeCut | null,
+  isRevival: boolean,
+  turnBackOn: () => Promise<unknown>,
+  step: Step,
+  ports: PowerCutPorts,
+) {
   const { draws, hadCluster, renewals } = await step.read(afterCut, async (signal) => {
     // A Node stays Ready for some seconds after its machine has lost power, so even a late reading may still list a Node that was hit.
     const others = before?.others ?? (await servingNodes(machine, ports, signal).catch(onDeviceFailure(null)));
@@ -161,7 +176,7 @@ async function checkCut(machine: string, before: BeforeCut | null, isRevival: bo
   const { bmcAnswers, doubt, isProven } = late || found;
   const disprove = async () => {
     await step.run("forget what its drill has shown of its outlets", () => ports.drills.forgetOutlets(machine));
-    await restoreMains(machine, step, ports, { as: "back on" });
+    await turnBackOn();
   };
   if (doubt !== null) {
     if (isRevival) await withdrawRevivalIfPowered(machine, step, ports);

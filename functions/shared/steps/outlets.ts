@@ -3,6 +3,7 @@ import { type Act, type ActOutcome, type Observation, RefusedError, type Step, T
 import type { PublicPorts } from "../define/define.ts";
 import { requireSilent } from "../probes/cut.ts";
 import { bmcAnswers, outletStates } from "../probes/mains.ts";
+import { actUnder, type PremiseOption } from "./premise.ts";
 import { type Adapt, onlyIf } from "./steps.ts";
 
 // A resumed run executes its runbook again, perhaps with other outlets in the configuration. So a step records the outlets' names, and the
@@ -70,14 +71,14 @@ function whileDown(machine: string, act: Act, ports: Pick<PublicPorts, "inventor
 }
 
 /** Options for turning off the outlets of a machine. */
-export interface HowToCut {
+export interface HowToCut extends PremiseOption {
   /** The machine was shut down, so nothing is interrupted. If a service on it responds by then, the run ends and the outlets stay on. */
   readonly isDown?: boolean;
   /** Applied to each action until one outlet has been turned off. */
   readonly first?: Adapt;
   /** Applied to the action of every outlet. */
   readonly each?: Adapt;
-  /** Replaces `step.act` until one outlet has been turned off. Use it if the machine must still be drained at that moment. */
+  /** Replaces `actUnder` until one outlet has been turned off. Use it if the machine must still be drained at that moment. */
   readonly performFirst?: Step["act"];
 }
 
@@ -92,12 +93,13 @@ export async function switchOutletsOff(
   machine: string,
   step: Step,
   ports: Feeding & Pick<PublicPorts, "os">,
-  { each = (act) => act, first, isDown, performFirst }: HowToCut,
+  { each = (act) => act, first, isDown, performFirst, premise }: HowToCut,
 ): Promise<ActOutcome> {
   let outcome: ActOutcome = { result: "already", seen: "no mains" };
+  const perform = (name: string, act: Act) => actUnder(premise, step, name, act);
   const switchOff = (name: string, act: Act) => {
     const cut = isDown ? whileDown(machine, act, ports) : act;
-    return outcome.result === "already" ? (performFirst ?? step.act)(name, first?.(cut) ?? cut) : step.act(name, cut);
+    return outcome.result === "already" ? (performFirst ?? perform)(name, first?.(cut) ?? cut) : perform(name, cut);
   };
   const names = await step.read("which outlets to switch off", () => namesOf(machine, ports));
   const unsure = await step.read("which of them only seem off", async (signal) =>
@@ -134,7 +136,7 @@ export async function restoreMains(
   machine: string,
   step: Step,
   ports: Feeding,
-  { as = "on", first = (act) => act }: { readonly as?: "on" | "back on"; readonly first?: Adapt } = {},
+  { as = "on", first = (act) => act, premise }: PremiseOption & { readonly as?: "on" | "back on"; readonly first?: Adapt } = {},
 ): Promise<boolean> {
   const names = await step.read(`which outlets to switch ${as}`, (signal) => {
     const marked = step.left("no-mains")?.outlets ?? [];
@@ -145,16 +147,22 @@ export async function restoreMains(
   const actOn = (name: string): Act => adapted(switchOutlet(machine, name, "on", ports));
   const failed: string[] = [];
   for (const name of names) {
-    let { isUnconfirmed, result } = await step.act(`switch ${name} ${as}`, { ...actOn(name), within: "2m" });
+    let { isUnconfirmed, result } = await actUnder(premise, step, `switch ${name} ${as}`, { ...actOn(name), within: "2m" });
     if (result === "left-undone" && !isUnconfirmed && (await isCutAndUnreadable(machine, name, step, ports, as)))
-      ({ result } = await step.act(`switch ${name} ${as}, without a reading`, adapted(switchOnUnread(machine, name, ports)), {
-        attempts: 1,
-      }));
+      ({ result } = await actUnder(
+        premise,
+        step,
+        `switch ${name} ${as}, without a reading`,
+        adapted(switchOnUnread(machine, name, ports)),
+        {
+          attempts: 1,
+        },
+      ));
     if (result === "left-undone") failed.push(name);
     isSwitched ||= result === "done";
   }
   for (const name of failed) {
-    const { result } = await step.act(`switch ${name} ${as}, once more`, actOn(name));
+    const { result } = await actUnder(premise, step, `switch ${name} ${as}, once more`, actOn(name));
     if (result === "left-undone")
       throw new TerminalError(`${name} could not be turned on`, { hint: "Run `lightsout doctor` to check the outlet" });
     isSwitched = true;

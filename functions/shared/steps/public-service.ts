@@ -4,7 +4,7 @@ import { type Step, withBackstop } from "#events";
 import { wantsOldResult } from "../define/compat/old-result.ts";
 import type { PublicPorts } from "../define/define.ts";
 import { takeOutOfService as drainMachine } from "./drain.ts";
-import { cordon as cordonNode } from "./service.ts";
+import { type CordonOptions, cordon as cordonNode } from "./service.ts";
 import { uncordonUnchecked } from "./uncordon.ts";
 
 type Serving = Pick<PublicPorts, "inventory" | "cluster">;
@@ -34,7 +34,7 @@ export async function takeOutOfService(
  * be checked before it. An operator's existing cordon is not changed. If the cluster rejects the cordon, the run is refused, because
  * drained pods could return. With `unlessAway`, the run continues instead, and does not wait for an unreachable cluster.
  */
-export function cordon(machine: string, step: Step, ports: Serving, options?: Parameters<typeof cordonNode>[3]): Promise<void> {
+export function cordon(machine: string, step: Step, ports: Serving, options?: CordonOptions): Promise<void> {
   return cordonNode(machine, withBackstop(step), asRestricted(ports), options);
 }
 

@@ -4,7 +4,8 @@ import { lostPodsMs, readLostPods } from "../fleet/displaced.ts";
 import { isMovedByTaint, notYetEvicted } from "../probes/evicted.ts";
 import type { PowerCutPorts } from "./mains.ts";
 import { mustBeOff, mustBeOffAndUnreported } from "./off.ts";
-import { type Adapt, clusterWriteTimes, type FailIf, outageAttempts, untilOrFail } from "./steps.ts";
+import { actUnder, type PremiseOption } from "./premise.ts";
+import { clusterWriteTimes, type FailIf, outageAttempts, untilOrFail } from "./steps.ts";
 
 /** How long a machine that was forced off is kept off while the run waits for an unreachable cluster. */
 export const patience: Duration = "5m";
@@ -15,9 +16,7 @@ const requestsMs = 20_000;
 /** The machine was powered on while it was tainted, and the taint is removed. Only its boot id can show whether it was really off. */
 export class StartedWhileFencedError extends TerminalError {}
 
-interface Conditions {
-  /** Adds the caller's last checks to the taint. */
-  readonly checked?: Adapt;
+interface Conditions extends PremiseOption {
   /** Is checked while the run waits for the pods and volumes. */
   readonly failIf?: FailIf | undefined;
 }
@@ -27,7 +26,7 @@ interface Conditions {
  * if the taint was never sent.
  */
 export async function releaseStorage(machine: string, step: Step, ports: PowerCutPorts, conditions: Conditions = {}): Promise<boolean> {
-  const { checked = (act) => act, failIf } = conditions;
+  const { failIf, premise } = conditions;
   const { cluster, restrictions } = ports;
   // Check before the taint, which removes the pods and attachments that show the use of Ceph. Failures are ignored, because an unreachable
   // cluster must not keep the machine off.
@@ -37,7 +36,12 @@ export async function releaseStorage(machine: string, step: Step, ports: PowerCu
   );
   const noteBlocklisted = (name: string): Promise<void> =>
     step.run(name, () => restrictions.fences?.noteBlocklisted(machine), { attempts: outageAttempts });
-  const { code, failure, isUnconfirmed = false, result } = await step.act("taint it out of service", checked(outOfService(machine, ports)));
+  const {
+    code,
+    failure,
+    isUnconfirmed = false,
+    result,
+  } = await actUnder(premise, step, "taint it out of service", outOfService(machine, ports));
   if (code === "not-needed") return false;
   if (failure !== undefined) await reportFailedTaint(machine, failure, step, ports);
   if (result === "left-undone") return failure !== undefined || isUnconfirmed;

@@ -82,7 +82,7 @@ const ways: Readonly<Record<RestartLevel, Way>> = {
       await cutMains(machine, step, ports, { isDown: true });
     } else {
       const first = firstAct(order, noted, ports);
-      const how = isDown ? { first, fulfilled: undefined } : await halt(machine, step, ports, first);
+      const how = isDown ? { first, fulfilled: undefined } : await halt(machine, step, ports, { first });
       if (how.fulfilled || (await cutMains(machine, step, ports, how)).code === "restarted") return false;
     }
     await switchOn(machine, step, ports, noted);

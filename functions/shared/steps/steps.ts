@@ -62,12 +62,16 @@ export function* readAhead<Result>(
   }
 }
 
+/** Adds work to the probe of a wait. */
+export type AdaptProbe = <Found>(probe: (signal: AbortSignal) => Promise<Found>) => (signal: AbortSignal) => Promise<Found>;
+
 /** Waits until `obstacle` returns `null`. Returns the obstacle that remains after the timeout, or else `null`. */
 export async function untilNoObstacle(
   names: { readonly wait: string; readonly why: string },
   obstacle: (signal: AbortSignal) => Promise<string | null>,
   within: Duration,
   step: Step,
+  adapt: AdaptProbe = (probe) => probe,
 ): Promise<string | null> {
   const isClear = async (signal: AbortSignal): Promise<true> => {
     const why = await obstacle(signal);
@@ -75,7 +79,7 @@ export async function untilNoObstacle(
     if (why !== null) throw new Error(why);
     return true;
   };
-  if (await step.until(names.wait, isClear, { every: "5s", within, planned: true })) return null;
+  if (await step.until(names.wait, adapt(isClear), { every: "5s", within, planned: true })) return null;
   return await step.read(names.why, (signal) => obstacle(signal).catch(explain));
 }
 

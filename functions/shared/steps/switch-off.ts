@@ -19,6 +19,7 @@ import { forfeitLeadership } from "./etcd.ts";
 import { cutMains } from "./mains.ts";
 import type { HowToCut } from "./outlets.ts";
 import { forceOff, gracefulOff } from "./power.ts";
+import { actUnder, approveUnder, type PremiseOption } from "./premise.ts";
 import type { StartedSince } from "./restarted.ts";
 import { orBackInService } from "./service.ts";
 import { type Adapt, type Condition, onlyIf } from "./steps.ts";
@@ -36,20 +37,26 @@ export const shutdownTime: Duration = "1m";
  * through the Talos API if Talos accepts our certificate, or else through the BMC. If the machine has only outlets, they are turned off
  * afterwards.
  *
- * @param since checked again immediately before a running machine is powered off. If the machine was restarted in the meantime, it is left
+ * `since` is checked again immediately before a running machine is powered off. If the machine was restarted in the meantime, it is left
  * on, and the outcome says who restarted it
  */
-export async function switchOff(machine: string, hard: boolean, step: Step, ports: Ports, since?: StartedSince): Promise<ActOutcome> {
+export async function switchOff(
+  machine: string,
+  hard: boolean,
+  step: Step,
+  ports: Ports,
+  { premise, since }: PremiseOption & { readonly since?: StartedSince | undefined } = {},
+): Promise<ActOutcome> {
   const facts = ports.inventory.machine(machine);
   const first: Adapt = (act) => (since ? unlessStarted(act, since) : act);
   if (!hard && hasOnlyOutlets(facts)) {
-    const { fulfilled, ...how } = await halt(machine, step, ports, first);
-    return fulfilled ?? (await cutMains(machine, step, ports, how));
+    const { fulfilled, ...how } = await halt(machine, step, ports, { first, premise });
+    return fulfilled ?? (await cutMains(machine, step, ports, { ...how, premise }));
   }
   await forfeitLeadership(machine, step, ports);
-  if (hard && isCutByOutlets(facts)) return await cutMains(machine, step, ports, { first });
-  if (hard) return await step.act("power off", first(forceOff(machine, ports)));
-  return await actWhenDrained("power off", first(await shutdown(machine, step, ports)), step, ports);
+  if (hard && isCutByOutlets(facts)) return await cutMains(machine, step, ports, { first, premise });
+  if (hard) return await actUnder(premise, step, "power off", first(forceOff(machine, ports)));
+  return await actWhenDrained("power off", first(await shutdown(machine, step, ports)), step, ports, { premise });
 }
 
 /**
@@ -61,7 +68,7 @@ export async function halt(
   machine: string,
   step: Step,
   ports: Ports,
-  first: Adapt = (act) => act,
+  { first = (act) => act, premise }: Pick<HowToCut, "first" | "premise"> = {},
 ): Promise<HowToCut & { readonly fulfilled?: ActOutcome }> {
   const look = async (signal: AbortSignal) => {
     await requireOutlets(machine, ports, signal);
@@ -76,15 +83,15 @@ export async function halt(
     const question: Question<Awaited<ReturnType<typeof look>>> = {
       steps,
       read: look,
-      ask: (_, name) => step.approve(name, { ask, plan: { machine }, within: "4h", needless }),
+      ask: (_, name) => approveUnder(premise, step, name, { ask, plan: { machine }, within: "4h", needless }),
       covers: () => true,
       needsNoApproval: (now) => now !== "BMC",
     };
     found = await orBackInService(machine, step, ports, () => agreedTo(question, step, "BMC"));
   }
-  if (found !== "Talos") return { first, performFirst: (name, act) => actWhenDrained(name, act, step, ports) };
+  if (found !== "Talos") return { first, performFirst: (name, act) => actWhenDrained(name, act, step, ports, { premise }) };
   await forfeitLeadership(machine, step, ports);
-  const outcome = await actWhenDrained("power off", first(haltOs(machine, ports)), step, ports);
+  const outcome = await actWhenDrained("power off", first(haltOs(machine, ports)), step, ports, { premise });
   if (outcome.code === "restarted") return { fulfilled: outcome };
   await step.sleep("let it finish its shutdown", shutdownTime);
   return { isDown: true };

@@ -5,7 +5,7 @@ import { bootTimeout } from "../probes/lost.ts";
 import { createPodsProbe, readyAgents, shortName } from "../probes/takes-pods.ts";
 import { type Agents, agentsStep, noPodsStep } from "../rules/journals.ts";
 import { evictingFailedPods } from "./failed-pods.ts";
-import { untilNoObstacle } from "./steps.ts";
+import { type AdaptProbe, untilNoObstacle } from "./steps.ts";
 
 /** Step options that make a plan list DaemonSets by their names. */
 export const agentsInWords = { brief: true, says: (agents: Agents): string => listed(Object.keys(agents).map(shortName)) || "it has none" };
@@ -48,9 +48,16 @@ interface Wait {
 }
 
 /** Waits until the machine can run pods. Returns the reason if it still cannot after the timeout, or else `null`. */
-function untilItTakesPods(machine: string, before: Agents, wait: Wait, step: Step, ports: Ports): Promise<string | null> {
+function untilItTakesPods(
+  machine: string,
+  before: Agents,
+  wait: Wait,
+  step: Step,
+  ports: Ports,
+  adapt?: AdaptProbe,
+): Promise<string | null> {
   const probe = createPodsProbe(machine, before, ports, wait.isAfterChange ? Number.POSITIVE_INFINITY : podCreationMs);
-  return untilNoObstacle({ wait: "it takes pods", why: noPodsStep }, probe, wait.within, step);
+  return untilNoObstacle({ wait: "it takes pods", why: noPodsStep }, probe, wait.within, step, adapt);
 }
 
 /** Why a machine can no longer run pods, in the same boot in which `before` was recorded; `null` if it still can. */
@@ -72,7 +79,7 @@ export async function requireTakingPods(
   { isAfterChange = false, isCordoned = true, onFailure }: TakingPodsOptions,
 ): Promise<void> {
   const wait = { within: bootTimeout(machine, ports), isAfterChange };
-  const why = await untilItTakesPods(machine, before, wait, evictingFailedPods(machine, step, ports), ports);
+  const why = await untilItTakesPods(machine, before, wait, step, ports, evictingFailedPods(machine, step, ports));
   if (why === null) return;
   const pods = `kubectl get pods -A --field-selector spec.nodeName=${ports.inventory.machine(machine).node}`;
   const reason = `${machine} is up, but cannot run pods: ${why}${isCordoned ? ". It stays cordoned" : ""}`;
@@ -96,7 +103,8 @@ export async function untilAgentsStart(machine: string, before: Agents, step: St
     return (await whyNotReady(signal)) === null;
   };
   const wait = { every: "5s", within: bootTimeout(machine, ports), expectsTimeout: true, planned: true } as const;
-  await evictingFailedPods(machine, step, ports).until("Wait for the DaemonSets to start", haveStarted, wait);
+  const evicting = evictingFailedPods(machine, step, ports);
+  await step.until("Wait for the DaemonSets to start", evicting(haveStarted), wait);
 }
 
 /** Whether CoreDNS could be scheduled on the Node. It tolerates the control plane taint, but not a site's own taints. */

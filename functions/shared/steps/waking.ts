@@ -70,21 +70,28 @@ async function happenedTo(machine: string, isCold: boolean, ports: Ports, signal
   return unexcused((await disturbancesOf(machine, ports, signal)).filter((entry) => isNew(entry) && !isAllowed(entry)).map(lineOf));
 }
 
-/** The step in which a wake requests approval for a sleeping machine that was disturbed. */
-export const disturbedQuestion = "wake it all the same";
+interface Asking {
+  /** An operator has approved a cold start of this machine, which covers a loss of power. */
+  readonly isCold?: boolean;
+  /** Records the approval request, if its name must not have the prefix of the other steps. */
+  readonly questionStep?: Step;
+}
 
 /**
  * Requests approval if the sleeping machine lost power, or somebody powered it on or opened its case. Returns a check that nothing more has
  * happened, to be run immediately before the power-on.
- *
- * @param isCold an operator has approved a cold start of this machine, which covers a loss of power
  */
-async function askIfDisturbed(machine: string, step: Step, ports: Ports, isCold: boolean): Promise<Condition> {
+async function askIfDisturbed(
+  machine: string,
+  step: Step,
+  ports: Ports,
+  { isCold = false, questionStep = step }: Asking,
+): Promise<Condition> {
   const read = (signal: AbortSignal) => happenedTo(machine, isCold, ports, signal);
   const happened = await step.read("see that nobody has touched it", read);
   if (happened.length > 0) {
     const ask = `Someone may be working on ${machine}. While it was asleep: ${happened.slice(-3).join("; ")}. Wake it?`;
-    await step.approve(disturbedQuestion, { ask, plan: { machine, happened }, within: "24h", needless: neverNeedless });
+    await questionStep.approve("wake it all the same", { ask, plan: { machine, happened }, within: "24h", needless: neverNeedless });
     await step.run("remember the answer", () => ports.capacity.excuse(machine, happened));
   }
   const readAt = await step.read("note when it was untouched", () => (happened.length > 0 ? 0 : ports.history.now()));
@@ -107,13 +114,8 @@ type Order = { readonly machine: string; readonly planned?: true | undefined };
 type Start = { readonly sleep: Sleep; readonly untouched: Condition; readonly why: string; readonly by: string };
 
 /** Wakes a sleeping machine and checks it. Its Node stays cordoned. Returns false instead if a planned wake is no longer needed. */
-export async function wakeSleeper(
-  order: Order,
-  { isCold = false, ...start }: Omit<Start, "untouched"> & { readonly isCold?: boolean },
-  step: Step,
-  ports: Ports,
-): Promise<boolean> {
-  const untouched = await askIfDisturbed(order.machine, step, ports, isCold);
+export async function wakeSleeper(order: Order, start: Omit<Start, "untouched"> & Asking, step: Step, ports: Ports): Promise<boolean> {
+  const untouched = await askIfDisturbed(order.machine, step, ports, start);
   await waitForStagger(step, ports, order.planned);
   if (!(await restoreIfWanted(order, start.sleep, step, ports))) return false;
   return await startIfWanted(order, { ...start, untouched }, step, ports);
@@ -249,8 +251,8 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
       !(booted && node.bootID === sleep.bootId) && { bootID: node.bootID, osImage: node.osImage, kubelet: node.kubeletVersion }
     );
   };
-  const bootStep = evictingFailedPods(machine, step, ports);
-  const ready = await bootStep.until(readySteps.woken, isReady, {
+  const evicting = evictingFailedPods(machine, step, ports);
+  const ready = await step.until(readySteps.woken, evicting(isReady), {
     ...look,
     planned: { bootID: "plan", osImage: sleep.osImage, kubelet: sleep.kubelet },
   });
@@ -275,7 +277,7 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
     const hasAll = node.gpus.allocatable >= gpus && offered >= devices;
     return (hasAll || keepsGpuPodsOff(node)) && { gpus: node.gpus.allocatable, devices: offered };
   };
-  if (await bootStep.until(devicesStep, isWhole, { ...often, planned: { gpus, devices } })) return;
+  if (await step.until(devicesStep, evicting(isWhole), { ...often, planned: { gpus, devices } })) return;
   throw failed(`did not report its ${devices > 0 ? `${devices} devices` : `${gpus} GPUs`} in time`, `kubectl describe node ${name}`);
 }
 

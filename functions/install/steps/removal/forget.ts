@@ -1,23 +1,37 @@
 import type { Obligation, Step } from "#events";
 import type { Ports } from "../../../shared/define/define.ts";
 import { findMember, removeDeadMember } from "../../../shared/steps/etcd.ts";
+import { actUnder, type Premise } from "../../../shared/steps/premise.ts";
 import type { Taken } from "../../../shared/steps/snapshot.ts";
 import { asRefusal, type Condition, clusterWriteTimes, outageAttempts, prefixed } from "../../../shared/steps/steps.ts";
 import { leaveWithFreshSnapshot } from "../decommission.ts";
 import { isRunning, type RemovalFacts } from "./facts.ts";
 
 /** Removes the etcd member of a machine that is off. It may have been unable to leave, or have rejoined after a reboot. */
-export async function removeLeftoverMember(facts: RemovalFacts, snapshot: Taken | undefined, step: Step, ports: Ports): Promise<void> {
+export async function removeLeftoverMember(
+  facts: RemovalFacts,
+  snapshot: Taken | undefined,
+  premise: Premise,
+  step: Step,
+  ports: Ports,
+): Promise<void> {
   const { machine } = facts;
   if (ports.inventory.machine(machine).role !== "control-plane" || (step.self.isPlan && isRunning(facts))) return;
   const member = await step.read("find its etcd member", (signal) => findMember(machine, ports, signal), { attempts: outageAttempts });
   if (!member) return;
-  await leaveWithFreshSnapshot(snapshot, "remove its member", removeDeadMember(machine, member, ports), prefixed(step, "etcd: "), ports);
+  const remove = removeDeadMember(machine, member, ports);
+  await leaveWithFreshSnapshot(snapshot, "remove its member", remove, prefixed(step, "etcd: "), ports, { premise });
 }
 
 /** Deleting a Node releases its pods and volumes by force, so `requireOff` is called immediately before the request. */
-export async function deleteNode({ machine }: RemovalFacts, requireOff: Condition, step: Step, ports: Ports): Promise<void> {
-  await step.act("delete its Node", {
+export async function deleteNode(
+  { machine }: RemovalFacts,
+  requireOff: Condition,
+  premise: Premise,
+  step: Step,
+  ports: Ports,
+): Promise<void> {
+  await actUnder(premise, step, "delete its Node", {
     machine,
     verb: "delete-node",
     async observe(signal) {

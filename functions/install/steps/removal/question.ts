@@ -12,6 +12,7 @@ import {
 } from "#events";
 import type { Ports } from "../../../shared/define/define.ts";
 import { agreedTo, type Question } from "../../../shared/steps/agreed.ts";
+import type { Premise } from "../../../shared/steps/premise.ts";
 import { onlyIf } from "../../../shared/steps/steps.ts";
 import { identityOf } from "../disks.ts";
 import { isRunning, type RemovalFacts, type RemovalRequest, readActivity, readDisks, readRemoval, readStorage } from "./facts.ts";
@@ -83,8 +84,8 @@ async function ask(facts: RemovalFacts, name: string, isDataSafe: Needless, step
   return await step.approve(name, { ...common, ask: `Remove ${machine} from the cluster? ${sentences.filter(Boolean).join(". ")}.`, plan });
 }
 
-/** Wraps `step` so that its actions are refused if the approved facts have changed. Guards and the drain may delay an action for hours. */
-export function whileAgreed(facts: RemovalFacts, step: Step, ports: Ports): Step {
+/** Refuses an action if the approved facts have changed. Guards and the drain may delay an action for hours. */
+export function whileAgreed(facts: RemovalFacts, step: Step, ports: Ports): Premise {
   const { disks, machine, state } = facts;
   const changed = (what: string): RefusedError =>
     new RefusedError(`${what} since the removal of ${machine} was approved`, { hint: "Check the machine, then repeat the removal" });
@@ -102,13 +103,5 @@ export function whileAgreed(facts: RemovalFacts, step: Step, ports: Ports): Step
     if (disks && verb === "os-reset" && (await readDisks(machine, ports, signal)).wiped !== disks.wiped)
       throw changed("Its system disk has changed");
   };
-  return {
-    ...step,
-    act: (name, act, options) =>
-      step.act(
-        name,
-        onlyIf((signal) => check(act.verb, signal), act),
-        options,
-      ),
-  };
+  return { eachAct: (act) => onlyIf((signal) => check(act.verb, signal), act) };
 }

@@ -7,6 +7,7 @@ import { actWhenDrained } from "../../../shared/steps/drained.ts";
 import { canLeaveEtcd, forfeitLeadership, leaveEtcd } from "../../../shared/steps/etcd.ts";
 import { fence } from "../../../shared/steps/fence.ts";
 import { mustBeOffAndUnreported, offUnlessUnproven } from "../../../shared/steps/off.ts";
+import { approveUnder, type Premise } from "../../../shared/steps/premise.ts";
 import { orBackInService } from "../../../shared/steps/service.ts";
 import type { Taken } from "../../../shared/steps/snapshot.ts";
 import { type Condition, prefixed } from "../../../shared/steps/steps.ts";
@@ -16,21 +17,29 @@ import { leaveWithFreshSnapshot, wipeBySelf } from "../decommission.ts";
 import { attestCommand, type RemovalFacts } from "./facts.ts";
 
 /** Drains a running machine, lets it leave etcd, and shuts it down or wipes it. Returns the check that it is still off. */
-export async function shutDownRunning(facts: RemovalFacts, snapshot: Taken | undefined, step: Step, ports: Ports): Promise<Condition> {
+export async function shutDownRunning(
+  facts: RemovalFacts,
+  snapshot: Taken | undefined,
+  premise: Premise,
+  step: Step,
+  ports: Ports,
+): Promise<Condition> {
   const { disks, machine, member, state } = facts;
   await requireWayToSwitchOff(machine, false, step, ports);
-  await takeOutOfService(machine, step, ports, state !== "serving");
-  await detachedOrAgreed(machine, step, ports);
+  await takeOutOfService(machine, step, ports, state !== "serving", { premise });
+  await detachedOrAgreed(machine, step, ports, { premise });
 
   const leaves = member && (await step.read("check that it can leave etcd", (signal) => canLeaveEtcd(machine, ports, signal)));
   if (leaves) {
     await forfeitLeadership(machine, prefixed(step, "before leaving: "), ports);
     const leave = leaveEtcd(machine, member, ports);
-    await orBackInService(machine, step, ports, () => leaveWithFreshSnapshot(snapshot, "leave etcd", leave, step, ports));
+    await orBackInService(machine, step, ports, () => leaveWithFreshSnapshot(snapshot, "leave etcd", leave, step, ports, { premise }));
   }
 
   const stop = (): Promise<ActOutcome> =>
-    disks ? actWhenDrained("wipe its system disk", wipeBySelf(machine, ports), step, ports) : switchOff(machine, false, step, ports);
+    disks
+      ? actWhenDrained("wipe its system disk", wipeBySelf(machine, ports), step, ports, { premise })
+      : switchOff(machine, false, step, ports, { premise });
   // A control plane that has left etcd must not look healthy, so it stays cordoned if `stop` is refused. The prefix keeps step names
   // unique, because `stop` may uncordon too.
   const { result } = await (leaves ? stop() : orBackInService(machine, prefixed(step, "not removed: "), ports, stop));
@@ -43,8 +52,8 @@ export async function shutDownRunning(facts: RemovalFacts, snapshot: Taken | und
 }
 
 /** Fences a dead machine, and waits for an attestation if the fence proves nothing. Returns the check that it is still off. */
-export async function fenceDead({ machine }: RemovalFacts, step: Step, ports: Ports): Promise<Condition> {
-  const { isProven } = await fence(machine, step, ports, async () => undefined);
+export async function fenceDead({ machine }: RemovalFacts, premise: Premise, step: Step, ports: Ports): Promise<Condition> {
+  const { isProven } = await fence(machine, step, ports, async () => undefined, undefined, { premise });
   if (isProven) return (signal) => mustBeOffAndUnreported(machine, ports, signal);
 
   const isAttested = (): Promise<boolean> => ports.restrictions.removals.isAttested(machine);
@@ -53,7 +62,7 @@ export async function fenceDead({ machine }: RemovalFacts, step: Step, ports: Po
   // An approval does not replace the attestation.
   for (let times = 1; !(await step.read(`check for an attestation (${times})`, isAttested)); times += 1) {
     const question = { ask: `${unproven}. ${hint}`, plan: { machine }, needless: isAttested, doneWhenOvertaken: true };
-    await step.approve(`attest that it is off (${times})`, { ...question, within: "24h" });
+    await approveUnder(premise, step, `attest that it is off (${times})`, { ...question, within: "24h" });
     if (step.self.isPlan) break;
   }
   return async (signal) => {
