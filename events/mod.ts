@@ -227,6 +227,7 @@ export { guardText, runText } from "./runs/run-words.ts";
 export type { RunSummary, Runs } from "./runs/runs.ts";
 export { completeKey, createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs/runs.ts";
 export { stallOf } from "./runs/stalls.ts";
+export { cordonStep, drainStep, uncordonStep } from "./runs/step-names.ts";
 export {
   longStepMs,
   type StepTitle,

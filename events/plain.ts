@@ -6,6 +6,7 @@ export { factoryInstaller, publicFactory, versionPlaceholder } from "./observed/
 export { waitsFor } from "./runs/journal-queries.ts";
 export { nameToConfirm } from "./runs/named-approval.ts";
 export { guardText, runText } from "./runs/run-words.ts";
+export { cordonStep, guardQuestionPrefix } from "./runs/step-names.ts";
 export { longStepMs, powerOffMethods, titledReason, undoneIn, undoneWords } from "./runs/step-titles.ts";
 export { summaryWithJournal } from "./runs/summary-with-journal.ts";
 export { systemClock } from "./util/clock.ts";

@@ -1,6 +1,6 @@
 import type { RunCause, RunStory, Trusted } from "#adapters/operator/port.ts";
 import type { Entry, Obligation, RunSummary, Titled, Verdict } from "#events";
-import { humanDuration, isObject, nameToConfirm, runText, titledReason, undoneIn, undoneWords } from "#plain";
+import { cordonStep, humanDuration, isObject, nameToConfirm, runText, titledReason, undoneIn, undoneWords } from "#plain";
 import type { Line } from "./layout.ts";
 import { createProgress, type Progress } from "./progress.ts";
 import { paint, timeText } from "./text.ts";
@@ -67,7 +67,7 @@ const cordons: ReadonlyMap<unknown, string> = new Map([
 function resultOf(entry: Titled<Entry>, all: boolean | undefined): unknown {
   if (entry.is !== "done" || undoneIn(entry)) return undefined;
   const { rawResult, result, step } = entry;
-  if (step.endsWith("cordon") && cordons.has(result)) return cordons.get(result);
+  if (step.endsWith(cordonStep) && cordons.has(result)) return cordons.get(result);
   if (all || !rawResult) return result;
   if (!isObject(result)) return undefined;
   // A child run that has ended without a reason has its status as the reason.

@@ -1,5 +1,6 @@
 import type { Entry, Verdict } from "../runs/journal.ts";
 import { approvals } from "../runs/journal-queries.ts";
+import { guardQuestionPrefix } from "../runs/step-names.ts";
 
 /** The items that operators have approved in a run, each with the time of its approval. */
 export class Approved extends Map<string, number> {
@@ -16,9 +17,6 @@ export class Approved extends Map<string, number> {
     return super.has(key) || this.guards.has(key);
   }
 }
-
-/** A guard's approval request is made in a step whose name is this prefix and the guard's name. */
-export const asks = "ask: ";
 
 /** The key under which an operator's approval of one item is stored, for the guard that asked about the item. */
 const agreedTo = (guard: string, thing: string): string => `${guard}: ${thing}`;
@@ -53,11 +51,13 @@ export function approvedIn(entries: readonly Entry[], isInterrupted: boolean): A
   const agreements = approvals(entries).flatMap((entry) => {
     const { about, because = "", settles = {} } = (entry.plan ?? {}) as AskedPlan;
     const things = isInterrupted ? [anyWording] : (about ?? [because]);
-    const answered = entry.step.startsWith(asks) ? { [entry.step.slice(asks.length)]: things } : settles;
+    const answered = entry.step.startsWith(guardQuestionPrefix) ? { [entry.step.slice(guardQuestionPrefix.length)]: things } : settles;
     return Object.entries(answered).flatMap(([guard, agreed]) =>
       agreed.map((thing) => [agreedTo(guard, thing), entry.approvedAt] as const),
     );
   });
-  const guards = decided.flatMap((entry) => (entry.is === "decided" && entry.step.startsWith(asks) ? entry.step.slice(asks.length) : []));
+  const guards = decided.flatMap((entry) =>
+    entry.is === "decided" && entry.step.startsWith(guardQuestionPrefix) ? entry.step.slice(guardQuestionPrefix.length) : [],
+  );
   return new Approved(agreements, guards);
 }

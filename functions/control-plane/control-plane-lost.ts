@@ -4,7 +4,7 @@ import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewStart } from "../shared/previews/power.ts";
 import { bootTimeout } from "../shared/probes/lost.ts";
 import { askQuorum } from "../shared/probes/quorum.ts";
-import { agentsIn, agentsStep } from "../shared/rules/journals.ts";
+import { agentsIn, agentsStep, bootIdStep, powerOffStep } from "../shared/rules/journals.ts";
 import { isCutByOutlets } from "../shared/rules/mains.ts";
 import { whyNeedless } from "../shared/rules/quorum-loss.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
@@ -59,7 +59,7 @@ export default defineRunbook(
   async ({ event, step, ports }) => {
     const { machine } = event.data;
     // Later recoveries read this boot id from the journal, and so know that the machine was already power-cycled in this boot.
-    const bootId = await step.read("note its boot id", () => event.data.bootId);
+    const bootId = await step.read(bootIdStep, () => event.data.bootId);
     const agents = await step.read(agentsStep, () => inAnyBoot(event.data.daemonSets ?? []));
 
     const { code, result, seen } = await forceOffWhileSilent(machine, step, ports);
@@ -86,7 +86,7 @@ async function forceOffWhileSilent(machine: string, step: Step, ports: Ports): P
   const whileSilent: Adapt = (act) => unlessNeedless(whyNot, step.self.isPlan ? act : withLastReading(act, ports));
   return isCutByOutlets(ports.inventory.machine(machine))
     ? await cutMains(machine, step, withoutNodes(machine, ports), { first: whileSilent })
-    : await step.act("power off", whileSilent(forceOff(machine, ports)));
+    : await step.act(powerOffStep, whileSilent(forceOff(machine, ports)));
 }
 
 /**

@@ -4,6 +4,7 @@ import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewGpuRepair } from "../shared/previews/gpus.ts";
 import type { GpuDecision } from "../shared/rules/gpus/gpu-repair.ts";
+import { levelPrefix } from "../shared/rules/journals.ts";
 import { restartLevels } from "../shared/rules/ladder.ts";
 import { restartRunAfterBoot } from "../shared/steps/bring-back.ts";
 import { detachedOrAgreed } from "../shared/steps/detached.ts";
@@ -149,7 +150,7 @@ async function restartLevelByLevel(repair: Repair, found: GpuDecision, initial: 
   let state = initial;
   for (const level of restartLevels) {
     if (state.next !== level) continue;
-    const levelStep = prefixed(step, `${level}: `);
+    const levelStep = prefixed(step, levelPrefix(level));
     const answer = level === "mains" ? await askToCutMains(machine, state, levelStep, ports) : "yes";
     if (answer === "needless") return await examineAgain("after the request", repair, found, levelStep, ports);
     if (answer === "no") return { ...state, next: "set-aside", why: `${state.why}, and an outlet power cycle was not approved` };

@@ -4,6 +4,7 @@ import { type ActIntent, drillRequested, ifAnswered, isBuiltinThat, isGpuRepair,
 import type { Ports } from "../shared/define/define.ts";
 import { isTalosSilent } from "../shared/probes/talos-health.ts";
 import { isAutomatic, isPreflight, preparesStop, recovers } from "../shared/rules/acts.ts";
+import { levelPrefix } from "../shared/rules/journals.ts";
 import { hindranceOfReach } from "../shared/rules/recovery/preconditions.ts";
 import { allowsRepair } from "../shared/rules/repair.ts";
 import { allow, ask, type BuiltinGuard, held, wait } from "../shared/rules/verdict.ts";
@@ -20,7 +21,7 @@ function beginsPlannedRestart(intent: ActIntent): boolean {
 function mayPowerCycle({ function: { acts, on, own }, step }: ActIntent, machine: Machine): boolean {
   if (cannotBeCut(machine)) return false;
   if (own) return acts.some((verb) => verb === "reset" || (switchesOff(verb) && verb !== "os-shutdown"));
-  if (isBuiltinThat(isSickRepair, on)) return allowsRepair(machine, "power-cycle") || step.startsWith("power-cycle: ");
+  if (isBuiltinThat(isSickRepair, on)) return allowsRepair(machine, "power-cycle") || step.startsWith(levelPrefix("power-cycle"));
   if (isBuiltinThat(isGpuRepair, on) || on === rebootLabelled) return (machine.gpuFaults?.upTo ?? "reboot") !== "reboot";
   return acts.includes("power-off");
 }

@@ -1,6 +1,6 @@
 import { holdsDrain, isKept, type PodView, podName } from "#adapters/cluster/port.ts";
 import type { PlannedRun } from "#adapters/operator/port.ts";
-import { type Clock, explain, listed, timeoutOn } from "#events";
+import { type Clock, drainStep, explain, listed, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 
 const timeoutMs = 5000;
@@ -23,7 +23,7 @@ export async function withDrainedPods(
   { cluster }: Pick<Ports, "cluster">,
   clock: Clock,
 ): Promise<PlannedRun> {
-  const drain = plan.steps.find(({ step }) => step === "drain" || step.endsWith(": drain"));
+  const drain = plan.steps.find(({ step }) => step === drainStep || step.endsWith(`: ${drainStep}`));
   if (!drain) return plan;
   const says = await cluster
     .pods(machine, timeoutOn(clock, timeoutMs))

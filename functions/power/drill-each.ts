@@ -4,6 +4,7 @@ import { defineRunbook } from "../shared/define/runbook.ts";
 import { drillAgreement, type PlannedDrill } from "../shared/fleet/drills.ts";
 import { previewDrillEach } from "../shared/previews/fleet.ts";
 import type { ForceOffWish } from "../shared/rules/drill.ts";
+import { drillOrderStep } from "../shared/rules/journals.ts";
 import { dispatch, quietPause, untilQuietHoursEnd } from "../shared/steps/dispatch.ts";
 import { coversForceOff, forceOffWish, notPrompted } from "./rules/drill/force-off.ts";
 import { drillsQuestion, planDrills } from "./steps/drill/drill-plan.ts";
@@ -25,7 +26,7 @@ export default defineRunbook(
   },
   async ({ event, step, ports }) => {
     const wanted = { ...event.data, forceOff: forceOffWish(event, ports.inventory.site) };
-    const plan = await step.read("find the order", (signal) => planDrills(wanted, ports, signal), { timeout: "10m" });
+    const plan = await step.read(drillOrderStep, (signal) => planDrills(wanted, ports, signal), { timeout: "10m" });
     const approval = await step.approve(drillAgreement.asked, {
       ask: drillsQuestion(plan),
       plan,

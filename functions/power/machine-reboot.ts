@@ -3,6 +3,7 @@ import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { readBootMarker } from "../shared/probes/boot-marker.ts";
 import { type BootSeen, lookAtBoot } from "../shared/probes/start.ts";
+import { bootIdStep } from "../shared/rules/journals.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { finishingRestart } from "../shared/steps/bring-back.ts";
@@ -29,7 +30,7 @@ export default defineRunbook(
     aim: "on",
     question: (machine) => `May Lightsout drain and reboot ${machine}?`,
     timeout: "2h",
-    notes: { step: "note its boot id", read: lookAtBoot },
+    notes: { step: bootIdStep, read: lookAtBoot },
     traits: {
       operation: "a reboot",
       worksOn: "machine",
@@ -43,7 +44,7 @@ export default defineRunbook(
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
-    const seen = await step.read<BootSeen | null>("note its boot id", (signal) => lookAtBoot(machine, ports, signal));
+    const seen = await step.read<BootSeen | null>(bootIdStep, (signal) => lookAtBoot(machine, ports, signal));
     const bootMarker = await step.read("check that Talos can reboot it", (signal) => requireRebootable(machine, ports, signal));
     if (!seen?.bootId)
       throw new RefusedError(`${machine} cannot be rebooted, because no Node reports its boot id`, { hint: cycleHint(machine) });

@@ -3,7 +3,7 @@ import { powerCycle, type Step } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { type BootSeen, lookAtBoot } from "../shared/probes/start.ts";
-import type { Agents } from "../shared/rules/journals.ts";
+import { type Agents, bootIdStep } from "../shared/rules/journals.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "../shared/steps/alive.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
@@ -38,7 +38,7 @@ export default defineRunbook(
     timeout: "2h",
     // The boot is read as soon as the request arrives, because the run may have to wait for another run on this machine. The step of
     // this name in `recordBoot` returns that reading.
-    notes: { step: "note its boot id", read: lookAtBoot },
+    notes: { step: bootIdStep, read: lookAtBoot },
     traits: {
       operation: "a power cycle",
       worksOn: "machine",
@@ -95,7 +95,7 @@ interface Drain {
 
 async function recordBoot(machine: string, step: Step, ports: Ports): Promise<Boot> {
   // Earlier revisions recorded only the boot ID, as a string, and a run keeps this value when it is interrupted and restarted.
-  const noted = await step.read<BootSeen | string | null>("note its boot id", (signal) => lookAtBoot(machine, ports, signal));
+  const noted = await step.read<BootSeen | string | null>(bootIdStep, (signal) => lookAtBoot(machine, ports, signal));
   const seen = noted !== null && typeof noted === "object" ? noted : { bootId: noted };
   const before = await noteSystem(machine, seen.bootId, step, ports, { unlessAway: true });
   const daemonSets = before.bootId === null ? {} : await noteLastAgents(machine, step, ports);

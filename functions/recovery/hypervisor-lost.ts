@@ -3,6 +3,7 @@ import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewHypervisorLost } from "../shared/previews/power.ts";
 import { hostAnswers } from "../shared/probes/guests.ts";
+import { powerOffStep } from "../shared/rules/journals.ts";
 import { isCutByOutlets } from "../shared/rules/mains.ts";
 import { probeWhileOff, proveAlive } from "../shared/steps/alive.ts";
 import { finishingRestart } from "../shared/steps/bring-back.ts";
@@ -77,5 +78,5 @@ async function forceOffWhileSilent(machine: string, step: Step, ports: Ports): P
   };
   return isCutByOutlets(ports.inventory.machine(machine))
     ? await cutMains(machine, step, ports, { first: whileSilent })
-    : await step.act("power off", whileSilent(forceOff(machine, ports)));
+    : await step.act(powerOffStep, whileSilent(forceOff(machine, ports)));
 }

@@ -2,7 +2,7 @@ import { ifAnswered, type Json, nodeLost, nodeReady, nodeRetired, RefusedError, 
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { watchesOf } from "../shared/probes/watcher.ts";
-import type { Agents } from "../shared/rules/journals.ts";
+import { type Agents, evidenceStep } from "../shared/rules/journals.ts";
 import type { LossEvidence } from "../shared/rules/recovery/loss.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { finishingRecovery } from "../shared/steps/bring-back.ts";
@@ -115,7 +115,7 @@ async function returnWithoutRestart({ machine, incident }: LossReport, step: Ste
 /** Records what a power cycle would destroy, and what the machine is verified against afterwards. */
 async function saveEvidence(machine: string, readsBmc: boolean, step: Step, ports: Ports): Promise<SavedEvidence> {
   const collect = (signal: AbortSignal): Promise<Json> => evidenceWith(watchesOf(ports).get(machine)?.seen, machine, ports, signal);
-  const readings = readsBmc ? await step.read("collect evidence", collect) : null;
+  const readings = readsBmc ? await step.read(evidenceStep, collect) : null;
   const before = await noteBefore(machine, step, ports);
   const daemonSets = await noteLastAgents(machine, step, ports);
   return { readings, before, daemonSets };

@@ -1,6 +1,7 @@
 import { explain, isUnattended, listed, neverNeedless, recoveriesRequested, recoveryRequested, TerminalError } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewRecoverEach } from "../shared/previews/fleet.ts";
+import { orderQuestion } from "../shared/rules/journals.ts";
 import { dispatch } from "../shared/steps/dispatch.ts";
 
 /** Recover the selected machines one at a time. Stops at the first failure. */
@@ -21,7 +22,7 @@ export default defineRunbook(
   async ({ event, step, ports }) => {
     const { machines, reason } = event.data;
     const ask = `Recover ${machines.length} machines (${listed(machines)}) in this order?`;
-    await step.approve("agree to the order", {
+    await step.approve(orderQuestion, {
       ask,
       plan: { machines },
       within: "24h",

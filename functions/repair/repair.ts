@@ -2,6 +2,7 @@ import { nodeReady, nodeRetired, RefusedError, type RepairLevel, repairDue, repa
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewRepair } from "../shared/previews/repair.ts";
+import { levelPrefix } from "../shared/rules/journals.ts";
 import { levelText } from "../shared/rules/repair.ts";
 import { restartRunAfterBoot } from "../shared/steps/bring-back.ts";
 import { prefixed } from "../shared/steps/steps.ts";
@@ -93,7 +94,7 @@ async function tryLevelByLevel(repair: Repair, initial: Sickness | null, step: S
   for (const level of repairLevels) {
     if (found?.course.is !== "try" || found.course.level !== level) continue;
     const { bootId, course, why } = found;
-    const levelStep = prefixed(step, `${level}: `);
+    const levelStep = prefixed(step, levelPrefix(level));
     if (await tryLevel(repair, found, course, levelStep, ports)) {
       hasTried = true;
       const isBack = level === "restart" || (await untilRestarted(machine, bootId, levelStep, ports));

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { Question, RunDetails } from "#adapters/operator/port.ts";
-import { isObject, shellWord } from "#plain";
+import { guardQuestionPrefix, isObject, shellWord } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
@@ -84,7 +84,7 @@ const internalFields = ["acts", "forceOff", "settles"];
 /** A plan without the fields that the request and the list of steps already state. */
 function planDetails({ plan, step }: Question, hasSteps: boolean): Question["plan"] {
   if (!isObject(plan) || Array.isArray(plan)) return plan;
-  const stated = [...(step.startsWith("ask: ") ? ["function", "machine", "because"] : []), ...(hasSteps ? internalFields : [])];
+  const stated = [...(step.startsWith(guardQuestionPrefix) ? ["function", "machine", "because"] : []), ...(hasSteps ? internalFields : [])];
   return Object.fromEntries(Object.entries(plan).filter(([field]) => !stated.includes(field)));
 }
 

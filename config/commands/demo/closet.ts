@@ -1,4 +1,5 @@
 import { drillRequested, type Entry } from "#events";
+import { nothingAnswers } from "#functions/shared/rules/journals.ts";
 import type { RackMachine } from "#test/lab/rack.ts";
 import { type Lab, labSpeed } from "./lab.ts";
 import { approve, followAndApprove, followed, person } from "./ordered.ts";
@@ -110,7 +111,7 @@ async function lose(lab: Lab, { bmcDies = false, kind, machine, needsHands }: Lo
   let beforeAnswer = 0;
   const look = async (entries: readonly Entry[]) => {
     const last = entries.at(-1);
-    const asksDeadBmc = bmcDies && last?.is === "done" && last.step === "nothing on it answers";
+    const asksDeadBmc = bmcDies && last?.is === "done" && last.step === nothingAnswers;
     lab.clock.speed(entries.length === 0 || host.posting() ? waitingSpeed : asksDeadBmc ? retrySpeed : labSpeed);
     const asked = entries.findLast((entry) => entry.is === "asked");
     if (!asked || answered.has(asked.nonce)) return;

@@ -6,10 +6,11 @@ import { countRestarts, hasCut, isAttempt, openObligations } from "../../runs/jo
 import { needlessCode } from "../../runs/outcome.ts";
 import { switchesOn } from "../../runs/permit.ts";
 import { actText } from "../../runs/run-words.ts";
+import { guardQuestionPrefix } from "../../runs/step-names.ts";
 import { standingOrderCode } from "../../state/ledger.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, UnsupportedError } from "../../util/errors.ts";
 import { ifAnswered } from "../../util/readings.ts";
-import { approvedIn, asks, settled } from "../approved.ts";
+import { approvedIn, settled } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { BuiltinAct, BuiltinApproval } from "../needless.ts";
@@ -133,7 +134,7 @@ export async function judge(
     const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || questionAbout(act, spec.id)} ${warning}${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
     const withdrawal = withdrawalOf(runtime.guards, held.guard, intent, act.whyNotAsk, expired && (act.before ?? act.observe));
-    const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, ...withdrawal, withinMs: askMs });
+    const answer = await decide(context, `${guardQuestionPrefix}${held.guard}`, { ask, plan, wipes, ...withdrawal, withinMs: askMs });
     if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`the request to ${actText(act)}: ${denialText(answer)}`);
     return undefined;
   }

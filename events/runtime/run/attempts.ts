@@ -1,5 +1,6 @@
 import { replayable } from "../../runs/interruptions.ts";
 import { type Obligation, RunLostError } from "../../runs/journal.ts";
+import { isDrain } from "../../runs/step-names.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, TerminalError } from "../../util/errors.ts";
 import { eitherSignal } from "../../util/time-limits.ts";
@@ -9,7 +10,6 @@ import { RunEnd } from "../control.ts";
 import { judge, wouldHold } from "./ask-guards.ts";
 import { inSlot, unlessEnded } from "./limited-work.ts";
 import { gateDeadlineMs } from "./perform.ts";
-import { isDrain } from "./reason.ts";
 import { needlessEnd } from "./restarted.ts";
 import { explainPortError } from "./unlisted-ports.ts";
 import { outage, outageMs, retryStore, showWait } from "./waits.ts";

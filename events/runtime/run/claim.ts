@@ -5,6 +5,7 @@ import { definitionOf, isEventOf } from "../../catalogue/shadowing.ts";
 import type { Claim } from "../../runs/claims.ts";
 import type { Contender } from "../../runs/function.ts";
 import { type Entry, isFinished, RunLostError, readJournal, sourceOfRun } from "../../runs/journal.ts";
+import { claimStep, settleStep } from "../../runs/step-names.ts";
 import { machineOf, portsOf, type RunContext, type RuntimeContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import { alertResolved } from "./called-off.ts";
@@ -47,7 +48,7 @@ export async function claimMachine(context: RunContext): Promise<void> {
     const reason = `${machine} is busy with ${holder.function} (run ${holder.run})`;
     if (!noted) {
       await recordNotes(context, machine);
-      await journal.append({ is: "waiting", step: "claim", reason, paused: true });
+      await journal.append({ is: "waiting", step: claimStep, reason, paused: true });
     }
     noted = true;
     const pause = urgent ? recheckMs : pauseOf(context, since, recheckMs);
@@ -148,7 +149,7 @@ async function inheritLeftovers(context: RunContext, machine: string): Promise<v
   }
   if (unsettled && unsettled.run !== name.run) {
     const reason = `waiting to see whether ${unsettled.verb} from run ${unsettled.run} takes effect`;
-    await journal.append({ is: "waiting", step: "settle", reason, paused: true });
+    await journal.append({ is: "waiting", step: settleStep, reason, paused: true });
     const waitMs = (isUrgent(context.event) && unsettled.inFlightMs) || unsettled.settleMs;
     const until = runtime.clock.mono() + waitMs;
     context.show({ status: "waiting", reason, nextWake: runtime.clock.now() + waitMs });

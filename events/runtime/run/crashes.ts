@@ -5,6 +5,7 @@
 
 import type { Entry } from "../../runs/journal.ts";
 import { isReleased } from "../../runs/journal-queries.ts";
+import { claimStep, settleStep } from "../../runs/step-names.ts";
 import { machineRecord } from "../../store/typed-records.ts";
 import { explain } from "../../util/errors.ts";
 import type { RunContext } from "../context.ts";
@@ -27,7 +28,7 @@ function lastWait(entries: readonly Entry[]): Entry | undefined {
 /** Whether the journal of a run that has its machine ends in a wait. A replay then only leads back to that wait. */
 export function isWaitingInStep(entries: readonly Entry[]): boolean {
   const wait = lastWait(entries);
-  return wait !== undefined && !(wait.is === "waiting" && (wait.step === "claim" || wait.step === "settle"));
+  return wait !== undefined && !(wait.is === "waiting" && (wait.step === claimStep || wait.step === settleStep));
 }
 
 const isRepeat = (entry: Entry, earlier: Entry): boolean =>

@@ -72,9 +72,6 @@ export async function parentOf({ site, store }: TracedRun["runtime"], { event }:
   return entry?.is === "started" ? entry : undefined;
 }
 
-/** Whether a guarded step is a drain. A drain only prepares a restart, so it does not count as a change that the restart has to apply. */
-export const isDrain = (step: string): boolean => /\bdrain\b/.test(step);
-
 export const isChange = (entry: Entry): boolean => entry.is === "done" && entry.effect === "change";
 
 /** When the site's function last made a change of its own, which the restart may have to apply. */

@@ -14,7 +14,7 @@ import {
   waitsFor,
 } from "#events";
 import type { Member } from "../../shared/fleet/fleet.ts";
-import { fieldsOf, lastFinding } from "../../shared/rules/journals.ts";
+import { evidenceStep, fieldsOf, lastFinding } from "../../shared/rules/journals.ts";
 
 const resultOf = (journal: readonly Entry[], step: string) =>
   journal.filter((entry) => entry.is === "done").findLast((entry) => entry.step === step);
@@ -53,7 +53,7 @@ function wipeFirst(plan: Readonly<Record<string, unknown>>, isBuiltin: boolean):
   return { wiped, kept, unread, declared, identity: machine, installs, ...more, ...others };
 }
 
-export const collected = (journal: readonly Entry[]): ReturnType<typeof resultOf> => resultOf(journal, "collect evidence");
+export const collected = (journal: readonly Entry[]): ReturnType<typeof resultOf> => resultOf(journal, evidenceStep);
 
 /** The step in which a recovery has probed its machine. */
 export const probeIn = (journal: readonly Entry[]): ReturnType<typeof resultOf> => lastFinding(journal);

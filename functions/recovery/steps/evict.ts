@@ -1,5 +1,5 @@
 import { earlyEviction, type PodIdentity, podName, workloadsOn } from "#adapters/cluster/port.ts";
-import { listed, type Step } from "#events";
+import { cordonStep, listed, type Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { whyNotSilent } from "../probes/signs-of-life.ts";
 import { isWorkload } from "../rules/fates.ts";
@@ -56,7 +56,7 @@ export const findStatelessPods = (
 
 /** Cordons the machine, unless a recovery has already. Returns why the eviction must stop, or `null`. */
 export const cordonSilent = (silence: Silence, workloads: readonly string[], step: Step, ports: Ports): Promise<string | null> =>
-  step.run("cordon", async (signal) => {
+  step.run(cordonStep, async (signal) => {
     const why = await whyStop(silence, ports, signal);
     if (why !== undefined) return why;
     // Record the eviction before the cordon. The recorded lease is what distinguishes a stale Ready condition from a machine that is back.

@@ -1,6 +1,7 @@
 import { type ActOutcome, answerOrReason, minuteMs, type Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { graceMsOf } from "../../shared/probes/watcher.ts";
+import { powerOnStep } from "../../shared/rules/journals.ts";
 import { cordonLost } from "../../shared/steps/cordon-lost.ts";
 import { isInMaintenance } from "../../shared/steps/maintenance.ts";
 import { powerOn } from "../../shared/steps/power.ts";
@@ -40,7 +41,7 @@ export async function wakeLost(machine: string, run: Step, ports: Ports): Promis
   const bootMs = await step.read("how long it may take to return", async () => Math.max(leastBootMs, await graceMsOf(machine, ports)));
   const whyNot = async (): Promise<string | null> => ((await isAttested()) ? "an operator has confirmed that it is off" : null);
   const wake = unlessNeedless(whyNot, { ...powerOn(machine, ports), settle: `${bootMs}ms`, within: "1m" });
-  const { code, result } = await step.act("power on", wake, { attempts: 1 });
+  const { code, result } = await step.act(powerOnStep, wake, { attempts: 1 });
   return code === "not-needed" ? "down" : afterWake[result];
 }
 

@@ -1,6 +1,6 @@
 import { humanDuration } from "#events";
 import { type Member, waitsForPerson } from "../../shared/fleet/fleet.ts";
-import { turnStep } from "../../shared/rules/journals.ts";
+import { powerOnStep, turnStep } from "../../shared/rules/journals.ts";
 import { wakesOnly } from "../../shared/rules/ways.ts";
 
 /** Whether a wake or a drill has measured the machine's boot. */
@@ -9,7 +9,7 @@ export const isBootMeasured = ({ drill, learned }: Member): boolean => (learned.
 /** When a run powered the machine on, or will when the machine's turn comes; `undefined` while that is not known. */
 export function startOf({ machine, run }: Member): number | undefined {
   // With Wake-on-LAN, a machine is seen on only after its boot.
-  if (run && wakesOnly(machine) && (run.switched || run.step === "power on")) return Date.parse(run.startedAt);
+  if (run && wakesOnly(machine) && (run.switched || run.step === powerOnStep)) return Date.parse(run.startedAt);
   if (run?.switched && run.switched.to !== "off") return Date.parse(run.switched.at);
   return run?.step === turnStep && run.nextWake ? Date.parse(run.nextWake) : undefined;
 }

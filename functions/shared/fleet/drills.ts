@@ -3,6 +3,7 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { type BmcIdentity, type Clock, DeviceError, type Drill, type Settings, UnsupportedError } from "#events";
 import { describeHardware, type ForceOffWish, whyLapsed } from "../rules/drill.ts";
+import { orderQuestion } from "../rules/journals.ts";
 import type { OutletIds } from "../rules/mains.ts";
 import type { ChildRuns } from "./child-runs.ts";
 
@@ -89,7 +90,7 @@ export type PlannedDrill = {
 /** The names of the steps in which `drill-each` asks for approval and starts each drill. */
 export const drillAgreement = {
   function: "drill-each",
-  asked: "agree to the order",
+  asked: orderQuestion,
   emitted: (machine: string): string => `drill ${machine}`,
 } as const;
 

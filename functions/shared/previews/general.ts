@@ -1,5 +1,5 @@
 // The preview of a runbook without a `preview` trait, and its phases, from which the other previews are built.
-import { hasActed, isAsleep, lastDisruption } from "#events";
+import { drainStep, hasActed, isAsleep, lastDisruption, uncordonStep } from "#events";
 import { hasDone, sawReady } from "../rules/journals.ts";
 import { listDisksStep } from "../rules/missing-for-install.ts";
 import type { PreviewRun, PreviewStep } from "../rules/preview.ts";
@@ -38,7 +38,7 @@ const usuallyDrains = ({ request, spec }: PreviewRun): boolean => !request.hard 
 
 export function outOfService(run: PreviewRun, drains: boolean = usuallyDrains(run)): PreviewStep[] {
   const { journal } = run;
-  const hasDrained = lastDisruption(journal) !== undefined || hasDone(journal, "drain");
+  const hasDrained = lastDisruption(journal) !== undefined || hasDone(journal, drainStep);
   return [
     ...(hasActed(journal, "cordon") ? [] : [act(actWords.cordon, "cordon")]),
     ...(drains && !hasDrained ? [act("Drain, if needed", "drain")] : []),
@@ -50,7 +50,7 @@ export function untilReady({ journal, member }: PreviewRun): PreviewStep[] {
   return journal.some(sawReady) ? [] : [look(`Wait until Ready${gpus ? `, with ${gpus} of ${gpus} GPUs` : ""}`)];
 }
 
-export const uncordonOnce = ({ journal }: PreviewRun): PreviewStep[] => (hasDone(journal, "uncordon") ? [] : [uncordon]);
+export const uncordonOnce = ({ journal }: PreviewRun): PreviewStep[] => (hasDone(journal, uncordonStep) ? [] : [uncordon]);
 
 export function backInService(run: PreviewRun): PreviewStep[] {
   if (run.spec.aim === "off") return [];

@@ -1,3 +1,4 @@
+import { gpuJobsStep, levelPrefix, readySteps } from "../rules/journals.ts";
 import { allowedLevels, type RestartLevel, restartLevels } from "../rules/ladder.ts";
 import type { Preview, PreviewRun, PreviewStep } from "../rules/preview.ts";
 import { titleOf } from "../titles/mod.ts";
@@ -16,7 +17,7 @@ export const previewGpuRepair: Preview = (run) => {
   const { journal, member } = run;
   const { gpuFaults, gpus = 0 } = member?.machine ?? {};
   const { hasBegun, levels } = restartsLeft(run);
-  const hasFoundJobs = hasBegun || journal.some((entry) => "step" in entry && entry.step === "find its GPU jobs");
+  const hasFoundJobs = hasBegun || journal.some((entry) => "step" in entry && entry.step === gpuJobsStep);
   const [jobs, conditions] = checksToCome(checksDue(member?.machine, "repair"));
   return [
     ...(journal.some((entry) => entry.is === "outcome") ? [] : [act(titleOf("keep new GPU pods off"))]),
@@ -36,7 +37,7 @@ export const previewRebootRequest: Preview = (run) => {
   return [
     ...(hasBegun ? [] : outOfService(run)),
     ...levels.filter((level) => level !== "mains").map((level, index) => restart(level, index === 0)),
-    look(titleOf("Node Ready")),
+    look(titleOf(readySteps.woken)),
     act("Remove NVSentinel’s label"),
     uncordon,
   ];
@@ -46,7 +47,9 @@ const restart = (level: RestartLevel, isSure: boolean): PreviewStep => act(`${le
 
 /** The allowed restarts, from the one that the run has reached. */
 function restartsLeft({ hasTalos, journal, member }: PreviewRun): { hasBegun: boolean; levels: RestartLevel[] } {
-  const reached = restartLevels.findLastIndex((level) => journal.some((entry) => "step" in entry && entry.step.startsWith(`${level}: `)));
+  const reached = restartLevels.findLastIndex((level) =>
+    journal.some((entry) => "step" in entry && entry.step.startsWith(levelPrefix(level))),
+  );
   const allowed = member ? allowedLevels(member.machine, member.machine.gpuFaults?.upTo ?? "reboot", hasTalos) : [];
   return { hasBegun: reached >= 0, levels: allowed.filter((level) => restartLevels.indexOf(level) >= reached) };
 }

@@ -1,4 +1,4 @@
-import { type ActVerb, hasActed, isObject, lastAct, switchesOff } from "#events";
+import { type ActVerb, drainStep, hasActed, isObject, lastAct, switchesOff } from "#events";
 import { fieldsOf, hasDone } from "../rules/journals.ts";
 import { hasOnlyOutlets } from "../rules/mains.ts";
 import type { PreviewRun, PreviewStep } from "../rules/preview.ts";
@@ -28,7 +28,7 @@ export function previewRemoval(run: PreviewRun): PreviewStep[] {
       ...leave,
       ...once("delete-node"),
     ];
-  const isDrained = state !== "serving" || hasDone(journal, "drain");
+  const isDrained = state !== "serving" || hasDone(journal, drainStep);
   const drain = isDrained ? [] : [act("Drain, if needed")];
   return [
     ...once("cordon"),

@@ -1,4 +1,5 @@
 import { hasActed, type RepairLevel, repairDue, repairLevels } from "#events";
+import { gpuJobsStep } from "../rules/journals.ts";
 import type { PreviewRun, PreviewStep } from "../rules/preview.ts";
 import { allowsRepair, decidedIn, meansOf } from "../rules/repair.ts";
 import { titleOf } from "../titles/mod.ts";
@@ -30,7 +31,7 @@ export function previewRepair({ hasTalos, journal, member, request, spec }: Prev
   const heavy = levels.filter((level) => level !== "restart");
   const goesDown = now !== undefined && now.level !== "restart";
   const [jobs, conditions] = checksToCome(checksDue(machine, "repair"));
-  const hasFoundJobs = journal.some((entry) => "step" in entry && entry.step.endsWith("find its GPU jobs"));
+  const hasFoundJobs = journal.some((entry) => "step" in entry && entry.step.endsWith(gpuJobsStep));
   return [
     ...(levels.includes("restart") ? [of("restart")] : []),
     ...(heavy.length > 0 && !hasActed(journal, "cordon") ? [step(titleOf("cordon"), goesDown)] : []),

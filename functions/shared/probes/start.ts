@@ -1,5 +1,6 @@
 import { ifAnswered, raceAbort, withTimeout } from "#events";
 import type { Ports, PublicPorts } from "../define/define.ts";
+import { type NotedBoot } from "../rules/journals.ts";
 import { whatAnswersOn } from "./mains.ts";
 
 // Readings that can show that a machine has started since an earlier reading. Any source may be missing or unresponsive, and then only that
@@ -14,9 +15,7 @@ export type ByPower = { readonly state: string | null; readonly lastReset: strin
 export type ByOs = { readonly bootId: string | null; readonly answers: boolean | null };
 
 /** All that was known of a machine's boot at one time. */
-export type BootSeen = {
-  /** As its Node reported it. */
-  readonly bootId: string | null;
+export type BootSeen = NotedBoot & {
   readonly power?: ByPower;
   /**
    * Set only if `bootId` is null: the machine's own response, its time, and the boot id that the Node reported before the cluster went

@@ -1,4 +1,5 @@
 // Names of steps that runbooks and the dashboard look for in journals. Stored runs have them, so they never change.
+// The names that the runtime and the CLI read are in events/runs/step-names.ts.
 import { type ActCode, codeOfAct, type Entry, isObject } from "#events";
 
 /** The fields of a value from a journal; none if it is not an object. */
@@ -9,6 +10,10 @@ export const hasDone = (entries: readonly Entry[], step: string): boolean =>
 
 /** The step in which a person is asked before outlets are switched off. */
 export const cutQuestion = "agree to cut its mains";
+
+/** The prefix of the steps that list the outlets which a run turns off or on. */
+export const outletListPrefix = "which outlets to switch";
+export type OutletNames = readonly string[];
 
 /** The first step after outlets are switched off. Its result has `hadLoad`, and its name can have a prefix. */
 export const afterCut = "note the leases of the others";
@@ -23,6 +28,9 @@ export const installerStep = "its installer has ended";
 export const chanceToReturn = "give it a chance to return";
 export const nothingAnswers = "nothing on it answers";
 
+/** The step in which a recovery reads its machine's BMC and lists its pods. */
+export const evidenceStep = "collect evidence";
+
 /** The last finding of a recovery about its machine. */
 export const lastFinding = (journal: readonly Entry[]) =>
   journal.findLast((entry): entry is Extract<Entry, { is: "done" }> => entry.is === "done" && entry.step.startsWith(nothingAnswers));
@@ -30,8 +38,12 @@ export const lastFinding = (journal: readonly Entry[]) =>
 /** Whether an act was not sent, because its machine must be drained first. */
 export const needsDrain = (code: ActCode | undefined): boolean => code === "not-cordoned" || code === "new-pods";
 
+/** The actions that switch a machine off and on. */
+export const powerOffStep = "power off";
+export const powerOnStep = "power on";
+
 const endsPowerOff = (entry: Entry, result: "already" | "done"): boolean =>
-  entry.is === "outcome" && entry.step === "power off" && entry.result === result && !needsDrain(codeOfAct(entry));
+  entry.is === "outcome" && entry.step === powerOffStep && entry.result === result && !needsDrain(codeOfAct(entry));
 
 /** Whether the step that switches a machine off has found it off. */
 export const foundOff = (entry: Entry): boolean => endsPowerOff(entry, "already");
@@ -83,13 +95,19 @@ function noted(entries: readonly Entry[], pick: (step: string, result: unknown) 
   return found.findLast((value): value is string => typeof value === "string" && value !== "") ?? null;
 }
 
-/** The last boot id that the run recorded: in the step `note its boot id`, or as `bootId` in any step's result. */
+/** The step that records the boot id that a Node reports before a restart. Its result is a `NotedBoot`, or only the id. */
+export const bootIdStep = "note its boot id";
+export type NotedBoot = { readonly bootId: string | null };
+
+/** The last boot id that the run recorded: in `bootIdStep`, or as `bootId` in any step's result. */
 export const bootIdIn = (entries: readonly Entry[]): string | null =>
-  noted(entries, (step, result) => (isObject(result) ? Reflect.get(result, "bootId") : step === "note its boot id" && result));
+  noted(entries, (step, result) => (isObject(result) ? Reflect.get(result, "bootId") : step === bootIdStep && result));
+
+export const systemStep = "note what it runs";
+export type NotedSystem = string | null;
 
 /** The system that the machine ran before its restart, as its Node reported it. */
-export const systemIn = (entries: readonly Entry[]): string | null =>
-  noted(entries, (step, result) => step === "note what it runs" && result);
+export const systemIn = (entries: readonly Entry[]): string | null => noted(entries, (step, result) => step === systemStep && result);
 
 /** The DaemonSets that are ready on a machine, as `namespace/DaemonSet/name`, each with `PodView.started` of its pod. */
 export type Agents = { readonly [daemonSet: string]: string | null };
@@ -112,13 +130,32 @@ export function unappliedIn(entries: readonly Entry[]): readonly string[] | null
   return found?.is === "done" ? (found.result as readonly string[]) : null;
 }
 
+export const targetStep = "what it should run";
+export type NotedTarget = { readonly version: string };
+
 /** The version of Talos that an upgrade was meant to install. */
 export const targetIn = (entries: readonly Entry[]): string | null =>
-  noted(entries, (step, result) => step === "what it should run" && isObject(result) && Reflect.get(result, "version"));
+  noted(entries, (step, result) => step === targetStep && isObject(result) && Reflect.get(result, "version"));
+
+export const witnessesStep = "note which other nodes serve";
+export type WitnessNames = readonly string[];
 
 /** The other Nodes that a recovery saw serving before it forced its machine off. */
 export const witnessesIn = (entries: readonly Entry[]): ReadonlySet<unknown> =>
-  new Set(entries.flatMap((entry) => (entry.is === "done" && entry.step === "note which other nodes serve" ? [entry.result].flat() : [])));
+  new Set(entries.flatMap((entry) => (entry.is === "done" && entry.step === witnessesStep ? [entry.result].flat() : [])));
+
+/** The step that waits until a tainted machine's pods and volumes are released. In a fence, its result is a `Released`. */
+export const releasedStep = "its pods and volumes are gone";
+export type Released = "gone" | "reads on";
+
+/** The part of the result of `drainStep` that other code reads. The drain of a sleep does not record it. */
+export type PodsLeft = { readonly left: readonly string[] };
+
+/** The prefix of the steps with which a repair tries one level. */
+export const levelPrefix = (level: string): string => `${level}: `;
+
+/** The step that lists the jobs for which a repair waits. Its name can have a prefix. */
+export const gpuJobsStep = "find its GPU jobs";
 
 /** The step in which a machine is back and verified, and only its uncordon waits. */
 export const cephBlocklistStep = "Ceph's blocklist has cooled down";
@@ -151,6 +188,12 @@ export const hostWait = "its host is back";
 
 /** The step in which a recovery leaves a machine off after a blackout. */
 export const coldStartWait = "the site lost power: waiting for lightsout cold-start";
+
+/** The step in which an operator approves a plan for several machines. Child runs look the approval up in their parent's journal. */
+export const orderQuestion = "agree to the order";
+
+/** The step that plans the drills of several machines. Its result is a `DrillPlan`. */
+export const drillOrderStep = "find the order";
 
 /** The prefix of the steps with which a drill forces its machine off and brings it back. */
 export const forcedPrefix = "forced cycle: ";

@@ -1,4 +1,4 @@
-import { DeniedError, DeviceError, RefusedError, type Step } from "#events";
+import { cordonStep, DeniedError, DeviceError, RefusedError, type Step } from "#events";
 import type { PublicPorts } from "../define/define.ts";
 import { actUnder, type PremiseOption } from "./premise.ts";
 import { cordoning } from "./service.ts";
@@ -15,7 +15,7 @@ type CordonPorts = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
  */
 export async function cordonLost(machine: string, step: Step, ports: CordonPorts, { premise }: PremiseOption = {}): Promise<void> {
   const act = { ...cordoning(machine, step, ports), mayFail: true };
-  const { failure, result, seen } = await actUnder(premise, step, "cordon", act);
+  const { failure, result, seen } = await actUnder(premise, step, cordonStep, act);
   if (result !== "left-undone") return;
   try {
     const why = failure ?? seen;

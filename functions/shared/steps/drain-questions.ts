@@ -1,11 +1,11 @@
 import type { BudgetRefusal, PodPreview } from "#adapters/cluster/port.ts";
 import { DeniedError, isDecidedByPerson, type Json, listed, type Needless, neverNeedless, resolvedIf, type Step } from "#events";
 import type { PublicPorts } from "../define/define.ts";
+import { type PodsLeft } from "../rules/journals.ts";
 import { approveUnder, type PremiseOption } from "./premise.ts";
 
 /** A `DrainReport` in the journal. `pods` names the pods that remain, and `left` has the same pods, each with the reason. */
-export type Drained = {
-  readonly left: readonly string[];
+export type Drained = PodsLeft & {
   readonly irreplaceable: readonly string[];
   readonly evicted: number;
   readonly pods?: readonly string[];

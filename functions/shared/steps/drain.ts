@@ -1,6 +1,6 @@
 import { type DrainApprovals, holdsDrain, stableWorkload, workloadOf } from "#adapters/cluster/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
-import { BusyError, DeviceError, type Duration, explain, listed, RefusedError, type Step, TerminalError } from "#events";
+import { BusyError, DeviceError, type Duration, drainStep, explain, listed, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports, PublicPorts } from "../define/define.ts";
 import { approvedWorkloads } from "../probes/rollout-workloads.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
@@ -147,7 +147,7 @@ function evict(machine: string, { deadlineMs, readApprovals, timeout }: Round, s
       ...(down && left.length > 0 && { down }),
     };
   };
-  return step.run("drain", work, { timeout, attempts: 2, guarded: true, planned: { left: [], irreplaceable: [], evicted: 0 } });
+  return step.run(drainStep, work, { timeout, attempts: 2, guarded: true, planned: { left: [], irreplaceable: [], evicted: 0 } });
 }
 
 /**

@@ -14,6 +14,7 @@ import {
 import type { Ports } from "../define/define.ts";
 import { servingNodes } from "../probes/cut.ts";
 import { askBmc, bmcAnswers, hasNoMains, requireOutlets } from "../probes/mains.ts";
+import { powerOffStep, type WitnessNames, witnessesStep } from "../rules/journals.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { cordonLost } from "./cordon-lost.ts";
 import { agreeToCut, cutMains, type PowerCutPorts } from "./mains.ts";
@@ -73,7 +74,7 @@ export async function fence(
   step = withBackstop(step);
   const { failIf, premise } = precautions;
   await cordonLost(machine, step, ports, { premise });
-  const others = await step.read("note which other nodes serve", (signal) => servingNodes(machine, ports, signal), {
+  const others = await step.read<WitnessNames>(witnessesStep, (signal) => servingNodes(machine, ports, signal), {
     attempts: outageAttempts,
   });
   const cut = await uncordonIfRefused(machine, step, ports, async () => {
@@ -139,7 +140,7 @@ type PowerCut =
 async function cutPower(machine: string, precautions: Precautions, step: Step, ports: PowerCutPorts): Promise<PowerCut> {
   const facts = ports.inventory.machine(machine);
   if (isCutByOutlets(facts)) return await byOutlets(machine, precautions, step, ports);
-  const { cut, hasFailed } = await byBmc("power off", machine, { ...precautions, within: facts.mains && bmcPatience }, step, ports);
+  const { cut, hasFailed } = await byBmc(powerOffStep, machine, { ...precautions, within: facts.mains && bmcPatience }, step, ports);
   if (!hasFailed) return cut;
   if (await mayCutMains(machine, precautions, step, ports)) return await byOutlets(machine, precautions, step, ports);
   return (await byBmc("power off again", machine, { ...precautions, buttonFirst: false }, step, ports)).cut;

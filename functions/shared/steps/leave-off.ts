@@ -1,6 +1,7 @@
 import { ignoreDeviceFailure, listed, type Step, TerminalError, withTimeout } from "#events";
 import type { Ports } from "../define/define.ts";
 import { notYetEvicted } from "../probes/evicted.ts";
+import { releasedStep } from "../rules/journals.ts";
 import { forfeitLeadership } from "./etcd.ts";
 import { fence } from "./fence.ts";
 import { noteBootId } from "./service.ts";
@@ -24,7 +25,7 @@ export async function fenceAndLeaveOff(machine: string, step: Step, ports: Ports
   if (step.left("out-of-service-taint")) {
     // The fence waits only until each detach has begun.
     const areGone = async (signal: AbortSignal): Promise<boolean> => (await notYetEvicted(machine, ports, signal)).length === 0;
-    const isReleased = await step.until("its pods and volumes are gone", areGone, { every: "2s", within: "1m", countsOutages: true });
+    const isReleased = await step.until(releasedStep, areGone, { every: "2s", within: "1m", countsOutages: true });
     return isReleased ? released : `it is fenced, but Kubernetes has not removed ${listed(kept)} yet`;
   }
   const why = isProven ? "the out-of-service taint could not be set" : "nothing confirms that it is off";

@@ -3,6 +3,7 @@ import { type Act, type ActOutcome, type Observation, RefusedError, type Step, T
 import type { PublicPorts } from "../define/define.ts";
 import { requireSilent } from "../probes/cut.ts";
 import { bmcAnswers, outletStates } from "../probes/mains.ts";
+import { type OutletNames, outletListPrefix } from "../rules/journals.ts";
 import { actUnder, type PremiseOption } from "./premise.ts";
 import { type Adapt, onlyIf } from "./steps.ts";
 
@@ -101,7 +102,7 @@ export async function switchOutletsOff(
     const cut = isDown ? whileDown(machine, act, ports) : act;
     return outcome.result === "already" ? (performFirst ?? perform)(name, first?.(cut) ?? cut) : perform(name, cut);
   };
-  const names = await step.read("which outlets to switch off", () => namesOf(machine, ports));
+  const names = await step.read<OutletNames>(`${outletListPrefix} off`, () => namesOf(machine, ports));
   const unsure = await step.read("which of them only seem off", async (signal) =>
     (await outletStates(machine, ports, signal)).flatMap(({ name, seems }) => (seems ? name : [])),
   );
@@ -138,7 +139,7 @@ export async function restoreMains(
   ports: Feeding,
   { as = "on", first = (act) => act, premise }: PremiseOption & { readonly as?: "on" | "back on"; readonly first?: Adapt } = {},
 ): Promise<boolean> {
-  const names = await step.read(`which outlets to switch ${as}`, (signal) => {
+  const names = await step.read<OutletNames>(`${outletListPrefix} ${as}`, (signal) => {
     const marked = step.left("no-mains")?.outlets ?? [];
     return marked.length > 0 || as === "back on" ? markedOutlets(machine, marked, ports, signal) : allIfNoMains(machine, ports, signal);
   });

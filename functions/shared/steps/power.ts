@@ -2,6 +2,7 @@ import type { PowerStatus } from "#adapters/power/port.ts";
 import { type Act, backstop, type Duration, humanDuration, milliseconds, type Observation, type Step } from "#events";
 import type { Ports, PublicPorts } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
+import { powerOffStep } from "../rules/journals.ts";
 import { wakesOnly } from "../rules/ways.ts";
 
 type Power = Pick<PublicPorts, "power">;
@@ -57,7 +58,7 @@ export function powerOn(machine: string, ports: Power & Partial<Pick<PublicPorts
  * await step.act("power off", forceOff(machine, ports));
  * await stayOff(machine, step, ports);
  */
-export const stayOff = (machine: string, step: Step, { inventory }: Pick<PublicPorts, "inventory">, act = "power off"): Promise<void> =>
+export const stayOff = (machine: string, step: Step, { inventory }: Pick<PublicPorts, "inventory">, act = powerOffStep): Promise<void> =>
   step.sleep("let it be off long enough", inventory.machine(machine).offFor, { since: act });
 
 /** Waits until a machine that an earlier run has switched off has been off for long enough. */

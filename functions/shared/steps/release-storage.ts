@@ -2,6 +2,7 @@ import type { PodRemoval } from "#adapters/cluster/port.ts";
 import { type Duration, explain, ignoreDeviceFailure, onDeviceFailure, type Permit, type Step, TerminalError, withTimeout } from "#events";
 import { lostPodsMs, readLostPods } from "../fleet/displaced.ts";
 import { isMovedByTaint, notYetEvicted } from "../probes/evicted.ts";
+import { type Released, releasedStep } from "../rules/journals.ts";
 import type { PowerCutPorts } from "./mains.ts";
 import { mustBeOff, mustBeOffAndUnreported } from "./off.ts";
 import { actUnder, type PremiseOption } from "./premise.ts";
@@ -47,7 +48,7 @@ export async function releaseStorage(machine: string, step: Step, ports: PowerCu
   if (result === "left-undone") return failure !== undefined || isUnconfirmed;
   if (usesCeph) await noteBlocklisted("note Ceph's blocklist");
   await removePods(machine, failIf, step, ports);
-  const gone = await untilOrFail(failIf, step, "its pods and volumes are gone", (signal) => detached(machine, usesCeph, ports, signal), {
+  const gone = await untilOrFail(failIf, step, releasedStep, (signal) => detached(machine, usesCeph, ports, signal), {
     every: "2s",
     within: "6m",
     countsOutages: true,
@@ -161,12 +162,7 @@ const outOfService = (machine: string, ports: PowerCutPorts) => ({
 });
 
 /** Whether the machine's pods and volumes are gone, or the machine reads On. `undefined`: not yet. */
-async function detached(
-  machine: string,
-  usesCeph: boolean,
-  ports: PowerCutPorts,
-  signal: AbortSignal,
-): Promise<"gone" | "reads on" | undefined> {
+async function detached(machine: string, usesCeph: boolean, ports: PowerCutPorts, signal: AbortSignal): Promise<Released | undefined> {
   if ((await ports.power.of(machine).state(signal)).state === "on") return "reads on";
   // A detach that has begun finishes without the taint, and may need a pod that only this machine can run. But ceph-csi reads the taint.
   return (await notYetEvicted(machine, ports, signal, { exceptDetaching: !usesCeph })).length === 0 ? "gone" : undefined;

@@ -1,5 +1,6 @@
 import { type Act, type BuiltinAct, milliseconds, type Step } from "#events";
 import type { Ports } from "../define/define.ts";
+import { powerOffStep, powerOnStep } from "../rules/journals.ts";
 import { hasBmcThatCuts, type RestartLevel } from "../rules/ladder.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";
@@ -71,7 +72,7 @@ const ways: Readonly<Record<RestartLevel, Way>> = {
     if (!(await switchOff(order, noted, step, ports))) return false;
     await step.sleep("let it be off long enough", `${Math.max(leastOffMs, milliseconds(ports.inventory.machine(machine).offFor)) / 1000}s`);
     // If somebody else powered the machine off, this is the first request of the attempt, so it must record the attempt too.
-    await step.act("power on", noted(powerOn(machine, ports)));
+    await step.act(powerOnStep, noted(powerOn(machine, ports)));
     return true;
   },
 
@@ -116,6 +117,6 @@ const switchOff: Way = async (order, noted, step, ports) => {
     if (result !== "left-undone") return true;
   }
   const cut = first(forceOff(machine, ports));
-  const outcome = await (isDown ? step.act("power off", cut) : actWhenDrained("power off", cut, step, ports));
+  const outcome = await (isDown ? step.act(powerOffStep, cut) : actWhenDrained(powerOffStep, cut, step, ports));
   return outcome.code !== "restarted";
 };

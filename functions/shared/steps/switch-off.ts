@@ -11,6 +11,7 @@ import {
 } from "#events";
 import type { Ports } from "../define/define.ts";
 import { hasNoMains, requireOutlets, whatAnswersOn } from "../probes/mains.ts";
+import { powerOffStep } from "../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { agreedTo, type Question } from "./agreed.ts";
@@ -55,8 +56,8 @@ export async function switchOff(
   }
   await forfeitLeadership(machine, step, ports);
   if (hard && isCutByOutlets(facts)) return await cutMains(machine, step, ports, { first, premise });
-  if (hard) return await actUnder(premise, step, "power off", first(forceOff(machine, ports)));
-  return await actWhenDrained("power off", first(await shutdown(machine, step, ports)), step, ports, { premise });
+  if (hard) return await actUnder(premise, step, powerOffStep, first(forceOff(machine, ports)));
+  return await actWhenDrained(powerOffStep, first(await shutdown(machine, step, ports)), step, ports, { premise });
 }
 
 /**
@@ -91,7 +92,7 @@ export async function halt(
   }
   if (found !== "Talos") return { first, performFirst: (name, act) => actWhenDrained(name, act, step, ports, { premise }) };
   await forfeitLeadership(machine, step, ports);
-  const outcome = await actWhenDrained("power off", first(haltOs(machine, ports)), step, ports, { premise });
+  const outcome = await actWhenDrained(powerOffStep, first(haltOs(machine, ports)), step, ports, { premise });
   if (outcome.code === "restarted") return { fulfilled: outcome };
   await step.sleep("let it finish its shutdown", shutdownTime);
   return { isDown: true };
@@ -111,7 +112,7 @@ export function haltOs(machine: string, ports: Ports): Act {
 /** Asks the operating system of a worker to shut down, if the condition still holds at that moment. Gives up if that cannot be read. */
 export async function shutDownIf(machine: string, step: Step, ports: Ports, condition: Condition): Promise<ActOutcome> {
   const act = hasOnlyOutlets(ports.inventory.machine(machine)) ? haltOs(machine, ports) : await shutdown(machine, step, ports);
-  return await step.act("power off", { ...onlyIf(condition, act), patient: true, giveUpAfter: "2m" });
+  return await step.act(powerOffStep, { ...onlyIf(condition, act), patient: true, giveUpAfter: "2m" });
 }
 
 /** Returns the action that asks the operating system to shut down, through Talos or through the BMC. */

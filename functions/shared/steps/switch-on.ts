@@ -2,6 +2,7 @@ import { type Act, type ActOutcome, answerOrReason, type Duration, ignoreDeviceF
 import type { Ports } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { askBmc, bmcAnswers, requireOutlets, unprovenNow, whatAnswersOn } from "../probes/mains.ts";
+import { powerOnStep } from "../rules/journals.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { restoreMains } from "./outlets.ts";
 import { powerOn } from "./power.ts";
@@ -30,7 +31,7 @@ export async function switchOn(machine: string, step: Step, ports: Ports, adapt:
     const isSuspended = async (signal: AbortSignal) =>
       (await ports.power.of(machine).state(signal).catch(ignoreDeviceFailure))?.suspended === true;
     const resumes = bmc.can?.includes("resume") && (await step.read("see whether it is suspended", isSuspended));
-    const { result } = await step.act("power on", adapt(powerOnUnlessRunning(machine, step, ports)));
+    const { result } = await step.act(powerOnStep, adapt(powerOnUnlessRunning(machine, step, ports)));
     return resumes && result === "done" ? "already" : result;
   }
   if (!mains) await byHand(machine, "has no BMC:", step, ports, startsToAnswer(machine, ports));
@@ -92,7 +93,7 @@ async function startWithMains(machine: string, step: Step, ports: Ports): Promis
     await byHand(machine, "has power again, but has not started, and its BMC does not answer:", step, ports, answering);
     answered = await step.read("see what answers now", answering);
   }
-  if (answered === "its BMC") await step.act("power on", powerOnUnlessRunning(machine, step, ports));
+  if (answered === "its BMC") await step.act(powerOnStep, powerOnUnlessRunning(machine, step, ports));
 }
 
 /**

@@ -1,6 +1,6 @@
 // Built-in code uncordons in two ways: with `removeOwnCordon`, or after verifying the machine in `uncordon-verified.ts`. An inherited cordon
 // may keep pods off a machine that an earlier change has broken, so `npm run lint` rejects any other way.
-import type { Step } from "#events";
+import { type Step, uncordonStep } from "#events";
 import type { PublicPorts } from "../define/define.ts";
 import { untilCephUnblocks } from "./ceph-blocklist.ts";
 import { outageAttempts } from "./steps.ts";
@@ -10,7 +10,7 @@ export type Uncordoning = Pick<PublicPorts, "inventory" | "cluster" | "restricti
 /** Removes the cordon that this run has set or inherited. It first waits for Ceph's blocklist. */
 export async function uncordonUnchecked(machine: string, step: Step, ports: Uncordoning): Promise<void> {
   await untilCephUnblocks(machine, step, ports);
-  await step.run("uncordon", (signal) => ports.cluster.uncordon(machine, step.self, signal), {
+  await step.run(uncordonStep, (signal) => ports.cluster.uncordon(machine, step.self, signal), {
     clears: "cordon",
     attempts: outageAttempts,
   });
@@ -26,5 +26,5 @@ export async function removeOwnCordon(machine: string, step: Step, ports: Uncord
 /** Like `removeOwnCordon`, for a journal that was restored from a backup. The journal may lack the cordon, but the Node names its run. */
 export async function removeOwnUnrecordedCordon(machine: string, step: Step, { cluster }: Uncordoning): Promise<void> {
   const owner = { run: step.self.run, inherited: [] };
-  await step.run("uncordon", (signal) => cluster.uncordon(machine, owner, signal), { attempts: outageAttempts });
+  await step.run(uncordonStep, (signal) => cluster.uncordon(machine, owner, signal), { attempts: outageAttempts });
 }

@@ -1,4 +1,5 @@
 import { type Entry, isObject, type StepTitles } from "#events";
+import { drillOrderStep } from "../rules/journals.ts";
 import { firmwareTitles } from "./firmware.ts";
 import { installTitles } from "./install.ts";
 import { powerTitles } from "./power.ts";
@@ -33,7 +34,7 @@ const positions = new WeakMap<readonly unknown[], ReadonlyMap<string, number>>()
 function drillPosition(step: string, journal: readonly Entry[]): string | undefined {
   const machine = /^drill (\S+): its end/.exec(step)?.[1];
   if (machine === undefined) return undefined;
-  const plan = journal.find((entry) => entry.is === "done" && entry.step === "find the order");
+  const plan = journal.find((entry) => entry.is === "done" && entry.step === drillOrderStep);
   const order: unknown = plan?.is === "done" && isObject(plan.result) && Reflect.get(plan.result, "order");
   if (!Array.isArray(order)) return undefined;
   if (!positions.has(order)) positions.set(order, new Map(order.map((one, index) => [one?.machine, index + 1])));

@@ -1,8 +1,9 @@
 import type { Entry } from "#events";
+import { outletListPrefix } from "../rules/journals.ts";
 
 /** The names of the outlets that a run has listed in order to switch them. */
 function outletsIn(journal: readonly Entry[]): ReadonlySet<unknown> {
-  const lists = journal.map((entry) => entry.is === "done" && entry.step.includes("which outlets to switch") && entry.result);
+  const lists = journal.map((entry) => entry.is === "done" && entry.step.includes(outletListPrefix) && entry.result);
   return new Set(lists.flatMap((list) => (Array.isArray(list) ? list : [])));
 }
 

@@ -4,6 +4,7 @@ import {
   type ActVerb,
   builtinTypeOf,
   controlPlaneLost,
+  drainStep,
   type Entry,
   isDecidedByPerson,
   isRecovery,
@@ -14,6 +15,7 @@ import {
   type RunSummary,
   switchesOff,
 } from "#events";
+import { type PodsLeft, type Released, releasedStep } from "../../../shared/rules/journals.ts";
 import type { OutageRecord, Span } from "../../../shared/rules/outage.ts";
 import { clip, lengthOf, mergeSpans } from "./spans.ts";
 
@@ -76,8 +78,8 @@ export function wasFoundOff(runs: readonly JournaledRun[], span: Span): boolean 
 export function podsFreedAt(runs: readonly JournaledRun[], { causedBy, start }: OutageRecord, until: number): number | undefined {
   const frees = (entry: Entry): boolean => {
     if (entry.is !== "done") return false;
-    if (entry.step.endsWith("its pods and volumes are gone")) return entry.result === "gone";
-    return entry.step.endsWith("drain") && (entry.result as { left?: readonly unknown[] } | undefined)?.left?.length === 0;
+    if (entry.step.endsWith(releasedStep)) return entry.result === ("gone" satisfies Released);
+    return entry.step.endsWith(drainStep) && (entry.result as Partial<PodsLeft> | undefined)?.left?.length === 0;
   };
   const freed = runs.flatMap(({ entries, run }) => within(entries, [run === causedBy?.run ? 0 : start, until])).find(frees);
   return freed && Math.max(start, freed.at);

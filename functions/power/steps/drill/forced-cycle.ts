@@ -14,7 +14,7 @@ import {
 import type { Ports } from "../../../shared/define/define.ts";
 import { whatAnswersOn } from "../../../shared/probes/mains.ts";
 import type { ForceOffWish } from "../../../shared/rules/drill.ts";
-import { type Agents, forcedPrefix, mayForceSteps } from "../../../shared/rules/journals.ts";
+import { type Agents, forcedPrefix, mayForceSteps, powerOffStep } from "../../../shared/rules/journals.ts";
 import { isCutByOutlets, type OutletIds } from "../../../shared/rules/mains.ts";
 import { probeWhileOff, proveAlive } from "../../../shared/steps/alive.ts";
 import { actWhenDrained, cannotReturn } from "../../../shared/steps/drained.ts";
@@ -114,7 +114,7 @@ async function byBmc(machine: string, step: Step, ports: Ports): Promise<Forced>
       throw new DeviceError("LO_BMC_REFUSED", { target: machine, operation: off.verb, effect: "none" }, error.message);
     });
   const act: Act = { ...off, perform, mayFail: true, within: "3m" };
-  const { failure, result } = await actWhenDrained("power off", act, step, ports);
+  const { failure, result } = await actWhenDrained(powerOffStep, act, step, ports);
   if (result === "already") return "found-off";
   await step.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
   const contradicted = await contradictedOff(machine, step, ports);

@@ -8,6 +8,7 @@ import {
   type RunStatus,
   upgradeRequested,
 } from "#events";
+import { orderQuestion } from "../journals.ts";
 import type { MaxUnavailable, Policy } from "../policy.ts";
 import type { RolloutWorkloads } from "./rollout-workloads.ts";
 import type { Placed } from "./waves.ts";
@@ -89,7 +90,7 @@ export const subjects = {
   rollout: {
     is: "upgrade",
     planStep: "who is to be upgraded",
-    approvalStep: "agree to the order",
+    approvalStep: orderQuestion,
     childStep: (machine) => `upgrade ${machine}`,
     event: upgradeRequested as EventDefinition,
     done: "upgraded",
