@@ -8,17 +8,23 @@ import powerOff from "#functions/power/power-off.ts";
 import wake from "#functions/scaling/wake.ts";
 import { defineFunction, portNames } from "#functions/shared/define/define.ts";
 import { cephBlocklistMs } from "#functions/shared/fleet/fences.ts";
+import { traitsOf } from "#functions/shared/rules/traits.ts";
 import { startsRuns } from "#functions/shared/steps/make-safe.ts";
 import { createFakeTime, createFakeWorld, testRun } from "#functions/testing/mod.ts";
 import upgrade from "#functions/upgrade/upgrade.ts";
 import batteryBack from "#functions/ups/battery-back.ts";
 import batteryOff from "#functions/ups/battery-off.ts";
 import { read } from "#test/docs/pages.ts";
+import { readRevisions } from "#test/releases/revisions.ts";
 import { fastSite, name } from "../../recovery/fast-site.ts";
 import { rack, startRig } from "../../rig.ts";
 
 const runbooks = await loadFunctions(undefined);
 const idsWhere = (holds) => runbooks.flatMap((spec) => (holds(spec) ? spec.id : [])).toSorted();
+
+/** The lists of ids below pin these runbooks. A newer runbook only has to follow the rules, and needs no entry. */
+const pinned = new Set([...Object.keys(readRevisions("0.8.0")), "gpu-evict", "make-room"]);
+const isPinned = ({ id }) => pinned.has(id);
 
 function logsIn(spec): boolean {
   const asked: string[] = [];
@@ -32,7 +38,9 @@ test("every runbook gets all ports except the site's secrets", () => {
 
 test("a runbook that does not act through the BMC causes no early login", () => {
   const without = ["check", "csr-approver", "drift-repair", "etcd-bootstrap", "gpu-release", "late-return", "make-room", "untaint"];
-  expect(idsWhere((spec) => spec.acts.length > 0 && !logsIn(spec))).toEqual(without);
+  const throughBmc = /^(power-on|power-off|force-off|reset|reset-controller|boot-once|flash|set-bios)$/;
+  expect(idsWhere(logsIn)).toEqual(idsWhere(({ acts }) => acts.some((verb) => throughBmc.test(verb))));
+  expect(idsWhere((spec) => isPinned(spec) && spec.acts.length > 0 && !logsIn(spec))).toEqual(without);
 });
 
 test("a runbook that starts no child runs is not treated as a parent", () => {
@@ -47,7 +55,8 @@ test("a runbook that starts no child runs is not treated as a parent", () => {
     "gpu-fault",
     "scale-up",
   ];
-  expect(idsWhere((spec) => spec.acts.length === 0 && !startsRuns(spec))).toEqual(without);
+  expect(idsWhere(startsRuns)).toEqual(idsWhere((spec) => traitsOf(spec).startsRuns));
+  expect(idsWhere((spec) => isPinned(spec) && spec.acts.length === 0 && !startsRuns(spec))).toEqual(without);
 });
 
 test("a site's function is judged by its uses, also if it replaces a runbook", () => {
