@@ -52,7 +52,8 @@ function adviceFor(machine: Machine, entry: LedgerEntry | undefined, readsOff: b
   if (!readsOff) return { why, hands, commands: [release, drill] };
   // A drill fails while the BMC reads Off, and a BMC restart is refused while the Node has the out-of-service taint.
   const untaint = entry?.left?.obligations.flatMap(({ kind, undo }) => (kind === "out-of-service-taint" ? { text: undo } : [])) ?? [];
-  const restart = bmc?.kind === "redfish" || bmc?.kind === "ipmi" ? [...untaint, lightsout("restart-bmc", name)] : [];
+  const canRestart = bmc?.can?.includes("reset-controller") ?? true;
+  const restart = canRestart ? [...untaint, lightsout("restart-bmc", name)] : [];
   return {
     why,
     hands: `${hands}. The BMC still reports Off: if the machine is running, restart the BMC before the drill`,
