@@ -1,5 +1,5 @@
 import { earlyEviction } from "#adapters/cluster/port.ts";
-import { evictedNodeReturned, uncordonStep } from "#events";
+import { evictedNodeReturned } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewEndEviction } from "../shared/previews/nodes.ts";
 
@@ -18,7 +18,7 @@ export default defineRunbook(
   },
   async ({ event, step, ports: { cluster, evictions } }) => {
     const { machine } = event.data;
-    const whyNot = await step.run(uncordonStep, async (signal) => {
+    const whyNot = await step.run("uncordon", async (signal) => {
       const why = await evictions.whyCordonStays(machine, await cluster.node(machine, signal));
       if (why !== undefined) return why;
       return (await cluster.uncordon(machine, earlyEviction, signal)) === "ours" ? null : "its cordon has another owner now";
