@@ -13,14 +13,14 @@ import type { Taken } from "../shared/steps/snapshot.ts";
 import { prefixed } from "../shared/steps/steps.ts";
 import { failIfMisconfigured } from "../shared/steps/talos-health.ts";
 import { removeOwnCordon } from "../shared/steps/uncordon.ts";
-import { returnChecked, uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
+import { returnChecked, uncordonAfterFailure } from "../shared/steps/uncordon-verified.ts";
 import { finishUpgrade, noteProvenSystem, notStartedCold } from "./steps/finish-upgrade.ts";
 import { cycledText } from "./steps/hung-reboot.ts";
 import { movedText } from "./steps/moved.ts";
 import { startNewSystem } from "./steps/new-system.ts";
 import { reportRollback, waitForRollback } from "./steps/rollback.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "./steps/small-cluster.ts";
-import { type Outcome, requireServing, requireUpgraded, type Started, waitForOutcome } from "./steps/upgrade.ts";
+import { type Outcome, oldVersionText, requireServing, requireUpgraded, type Started, waitForOutcome } from "./steps/upgrade.ts";
 import { type UpgradePlan, wakeAndPlan } from "./steps/upgrade-plan.ts";
 import { type ChangeRequest, waitForJobsBeforeDrain } from "./steps/wait-for-jobs.ts";
 
@@ -66,7 +66,7 @@ export default defineRunbook(
     await drainForReboot(machine, preparation, step, ports);
     const reboot = await installAndReboot(request, plan, preparation, step, ports);
     const outcome = await waitForUpgradeOrRollback(request, plan, reboot, step, ports);
-    await verifyAndUncordon(machine, preparation, outcome, step, ports);
+    await verifyAndUncordon(machine, plan, preparation, outcome, step, ports);
     return await reportResult(request, { plan, reboot, outcome }, step, ports);
   },
 );
@@ -173,14 +173,21 @@ async function waitForUpgradeOrRollback(request: Request, plan: UpgradePlan, reb
  * Returns the machine to service if it runs the new version or its old one. The new version must also pass the site's checks. After any
  * other outcome, the machine stays cordoned, and `reportResult` fails the run.
  */
-async function verifyAndUncordon(machine: string, { expected }: Preparation, outcome: Outcome, step: Step, ports: Ports): Promise<void> {
+async function verifyAndUncordon(
+  machine: string,
+  { target }: UpgradePlan,
+  { expected }: Preparation,
+  outcome: Outcome,
+  step: Step,
+  ports: Ports,
+): Promise<void> {
   // The outcome `interrupted` means that the machine restarted before the installer had finished.
   const runsOldVersion = outcome.is === "rolled-back" || outcome.is === "interrupted";
   if (outcome.is !== "upgraded" && !runsOldVersion) return;
   await requireServing(machine, step, ports);
   // The Node has the out-of-service taint only if an earlier run has left it.
   await untaint(machine, step, ports);
-  if (runsOldVersion) await uncordonWhenBack(machine, {}, step, ports);
+  if (runsOldVersion) await uncordonAfterFailure(machine, oldVersionText(machine, outcome, target), step, ports);
   else await returnChecked(expected, "after", step, ports);
 }
 

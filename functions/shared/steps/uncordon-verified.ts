@@ -20,6 +20,16 @@ export async function uncordonWhenBack(machine: string, agents: Agents, step: St
   await finishChecks();
 }
 
+/** Uncordons a machine whose own change has failed. If an inherited change keeps the machine cordoned, the error reports both failures. */
+export async function uncordonAfterFailure(machine: string, failure: string, step: Step, ports: Ports): Promise<void> {
+  try {
+    await uncordonWhenBack(machine, {}, step, ports);
+  } catch (error) {
+    if (!(error instanceof TerminalError)) throw error;
+    throw new TerminalError(`${failure}. In addition, ${error.message}`, { ...(error.hint && { hint: error.hint }) });
+  }
+}
+
 /**
  * Uncordons a restarted machine once it can run pods, matches its baseline and has passed its Jobs. Conditions, and Jobs that cannot start
  * on a cordoned Node, are checked after the uncordon.
