@@ -72,6 +72,7 @@ const wakeOnly = ["worker-2", "worker-5"];
 type Shape = {
   readonly machines: number;
   readonly maxUnavailable?: number;
+  readonly waitForJobs?: string;
   readonly capacity?: Capacity;
   readonly wol?: boolean;
   readonly oneControlPlane?: boolean;
@@ -96,7 +97,19 @@ const known = new Map<string, Config>();
 export function configOf(site: Shape, changes = 0): Config {
   const { capacity, gpus, machines, outlets, wol } = site;
   const soak = `${10 + (changes % 2)}m`;
-  const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair, site.maxUnavailable, site.checks, site.proxmox]);
+  const key = JSON.stringify([
+    machines,
+    soak,
+    capacity,
+    wol,
+    outlets,
+    gpus,
+    site.repair,
+    site.maxUnavailable,
+    site.waitForJobs,
+    site.checks,
+    site.proxmox,
+  ]);
   const config = known.get(key) ?? (site.checks ? withChecks(parse(site, soak)) : parse(site, soak));
   known.set(key, config);
   const evicting = site.evicts ? withEvictAfter(config) : config;
@@ -141,7 +154,8 @@ function parse(site: Shape, soak: string): Config {
     gpus: ${ofPool ? `${ofPool.gpus}\n    watts: ${ofPool.watts}\n    bootTime: ${ofPool.bootMs / 1000 + 30}s` : isSick ? 2 : gpus}${isSick ? `\n    ${gpuFaultsYaml}` : ""}
     pet: ${pet}${outlets ? mainsYaml(name, index + 1) : ""}${bmc ? `\n    bmc: ${bmcYaml}` : ""}`;
   });
-  const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak}, maxUnavailable: ${maxUnavailable} }\nmachines:${written.join("")}${hostsYaml(proxmox)}\n`;
+  const jobs = site.waitForJobs ? `, waitForJobs: ${site.waitForJobs}` : "";
+  const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak}, maxUnavailable: ${maxUnavailable}${jobs} }\nmachines:${written.join("")}${hostsYaml(proxmox)}\n`;
   const pools = capacity ? poolYaml(capacity, machines, repair) : repair ? plainPoolsYaml(repair) : "";
   return parseConfig(text + pools + (sickGpus ? nvsentinelYaml : ""), {
     file: "lightsout.yaml",

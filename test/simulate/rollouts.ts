@@ -34,6 +34,18 @@ export const sideBySide = {
     tell: (happening) =>
       `a patch has ${patchOf(happening)}: lightsout config apply --pool general${happening.nth % 3 === 0 ? " --reboot" : ""}, and a yes`,
   },
+  "a Job runs": {
+    weight: 0,
+    happen({ later, world }, { lasts, machine }) {
+      const box = world.machine(machine);
+      const pod = { name: `batch-of-${machine}`, owner: `Job/batch-of-${machine}` };
+      if (box.isReady() && !box.node.unschedulable) box.pods.push(pod);
+      later(lasts, () => {
+        box.pods = box.pods.filter((one) => one !== pod);
+      });
+    },
+    tell: ({ lasts, machine }) => `a Job runs on ${machine} for ${lasts} s, if that takes pods`,
+  },
 } satisfies Record<string, Kind>;
 
 /** Tests name lower seeds, so those must stay as they are. */

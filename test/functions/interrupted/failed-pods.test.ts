@@ -65,6 +65,18 @@ test("if the cluster refuses the eviction, the failed run names the pod", async 
   expect([reason, box.node.unschedulable]).toEqual([expect.stringContaining("has not replaced the Failed pod agent-x"), true]);
 });
 
+test("no pod is evicted if the trust is lowered to observe during the boot", async () => {
+  const prepare = ({ clock, worker, world }) => {
+    const lowerTrust = async () => {
+      while (world.machine(machine).did.on === 0) await clock.sleep(1000);
+      await worker.runtime.settings.setTrust("machine", machine, "observe", "operator");
+    };
+    void lowerTrust();
+  };
+  const { reason } = await playWithAgent({ ...stories["power-cycle"], prepare });
+  expect(reason).toContain("has not replaced the Failed pod agent-x");
+});
+
 test("a list of pods that fails does not fail a wake", async () => {
   const error = new DeviceError("LO_CLUSTER_REFUSED", { target: machine, operation: "list failed pods", effect: "none" }, "HTTP 403");
   const { reason } = await playWithAgent(stories.wake, { replace: () => ({ failedDaemonPods: () => Promise.reject(error) }) });
