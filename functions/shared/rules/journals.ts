@@ -231,6 +231,9 @@ export const jobWaitSteps = {
 
 export const isJobWait = (step = ""): boolean => Object.values(jobWaitSteps).some((name) => step.startsWith(name));
 
+/** Like `isJobWait`, but without the last checks before the drain. */
+export const isLongJobWait = (step = ""): boolean => isJobWait(step) && !step.startsWith(jobWaitSteps.health);
+
 /** Whether a run has waited for Jobs, and has not acted since. */
 export function hasOnlyWaitedForJobs(entries: readonly Entry[]): boolean {
   const last = entries.findLast((entry) => entry.is === "intent" || (entry.is === "waiting" && isJobWait(entry.step)));

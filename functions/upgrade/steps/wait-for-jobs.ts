@@ -76,8 +76,13 @@ async function untilDrainMayStart(event: ChangeRequest, step: Step, ports: Ports
     const verdict =
       (await step.until(jobWaitSteps.health + suffix, judge, { every: "15s", within: healthTimeout, paused: true, planned: "drain" })) ??
       (await step.read(`Find out what blocks the drain${suffix}`, judgeFinally));
-    if (verdict === "drain") return;
-    if (verdict !== "quiet") throw notDrained(machine, verdict.refusal);
-    await step.until(jobWaitSteps.quiet + suffix, isPauseOver, { every: "1m", within: noDeadline, paused: true });
+    if (typeof verdict === "object") throw notDrained(machine, verdict.refusal);
+    if (verdict === "quiet") {
+      await step.until(jobWaitSteps.quiet + suffix, isPauseOver, { every: "1m", within: noDeadline, paused: true });
+      continue;
+    }
+    // Another run may have taken the storage slot. The guards of the cordon wait for that run, which can outdate the verdict.
+    await cordon(machine, prefixed(step, `${jobWaitSteps.health}${suffix}: `), ports);
+    if ((await step.read(`Confirm that the drain may start${suffix}`, judgeFinally, { planned: "drain" })) === "drain") return;
   }
 }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import powerCycle from "#functions/power/power-cycle.ts";
 import nodeLost from "#functions/recovery/node-lost.ts";
 import rollout from "#functions/upgrade/rollout.ts";
 import upgrade from "#functions/upgrade/upgrade.ts";
@@ -166,6 +167,26 @@ describe.each([1, 2])("with maxUnavailable %i, a machine that waits for its Jobs
     await rig.pass(2);
     expect([upgraded(), cordoned(), await rig.worker.runs.open()]).toEqual([["w-1"], [], []]);
   });
+});
+
+test("with replicated storage, another machine may restart during a wait for Jobs, and the drain then waits for the storage", async () => {
+  const { box, drained, rig, rollOut } = await busySite([0, 0.5], {}, { functions: [rollout, upgrade, powerCycle] });
+  let healthy = true;
+  rig.world.ports.storage.health = async () => ({ healthy, why: "Ceph" });
+  const run = await rollOut();
+  await rig.pass(25);
+  // The question about this pod keeps the power cycle open until after the Job has ended.
+  box(1).pods.push({ name: "db-0", owner: "StatefulSet/db", irreplaceable: "local-volume" });
+  const cycle = await rig.say("power-cycle", { machine: "w-1" });
+  await rig.pass(10);
+  expect(drained).toEqual(["w-1", "w-1"]);
+  healthy = false;
+  await rig.answer(cycle, true);
+  expect(await rig.ended(cycle)).toBe("ok");
+  await rig.pass(10);
+  expect(drained).not.toContain("w-2");
+  healthy = true;
+  expect([await rig.ended(run), drained.at(-1)]).toEqual(["ok", "w-2"]);
 });
 
 test("after another machine's failure, a machine that waits for its Jobs is not upgraded", async () => {
