@@ -6,7 +6,7 @@ export { isBlocked, isRestarting } from "./attention/machine-runs.ts";
 export { leaveOffText, nextAction, nextActionOfGroup } from "./attention/next-action.ts";
 export { readSite } from "./attention/read-site.ts";
 export { afterRefusal, followEndings, followRefusals } from "./attention/refusals.ts";
-export { healthWaitStep, waitsForHealth } from "./attention/rollouts.ts";
+export { healthWaitStep, isHeldBack, parentWaitSuffixes, waitsForHealth, waitsToStartChild } from "./attention/rollouts.ts";
 export {
   byPlace,
   type Found,

@@ -1,4 +1,14 @@
-import { backoffMs, cut, minuteMs, type RunSummary } from "#events";
+import {
+  backoffMs,
+  builtinTypeOf,
+  cut,
+  isHeldBack,
+  kubernetesUpgradeRequested,
+  minuteMs,
+  type RunSummary,
+  sourceOfRun,
+  waitsToStartChild,
+} from "#events";
 import type { NotifierContext } from "./context.ts";
 
 /** The line that a message shows for one run. `changes` counts the edits that the line has caused. */
@@ -11,13 +21,26 @@ interface Shown {
 const longestPauseMs = 15 * minuteMs;
 
 /** Says why rollouts are waiting. Services limit the number of edits, so a line that changes often is renewed less and less often. */
-export function createObstacleLines({ operator, runtime: { clock } }: NotifierContext): (runs: readonly RunSummary[]) => Promise<string[]> {
+export function createObstacleLines({
+  operator,
+  runtime: { clock, picture, site },
+}: NotifierContext): (runs: readonly RunSummary[]) => Promise<string[]> {
   const shown = new Map<string, Shown>();
+
+  async function obstacleOf(summary: RunSummary): Promise<string | undefined> {
+    if (builtinTypeOf(summary.event) !== kubernetesUpgradeRequested.type) return (await operator.rollout?.(summary))?.obstacle;
+    // A Kubernetes upgrade has no table of machines that could name the obstacle.
+    if (waitsToStartChild(summary)) return summary.reason;
+    const source = sourceOfRun(site, summary.run);
+    const runs = (await picture.records<RunSummary>("runs")).values();
+    const child = runs.find(({ value }) => value.event?.source === source && isHeldBack(value))?.value;
+    return child && `${child.key}: ${child.reason}`;
+  }
 
   async function lineOf(summary: RunSummary): Promise<string | undefined> {
     const before = shown.get(summary.run) ?? { line: undefined, changes: 0, readAfter: 0 };
     if (clock.mono() < before.readAfter) return before.line;
-    const obstacle = summary.status === "waiting" ? (await operator.rollout?.(summary))?.obstacle : undefined;
+    const obstacle = summary.status === "waiting" ? await obstacleOf(summary) : undefined;
     const line = obstacle && cut(`Delayed: ${obstacle}`, 500);
     const changes = before.changes + Number(line !== before.line);
     const pauseMs = backoffMs(minuteMs / 2, line === before.line ? 0 : changes, longestPauseMs);

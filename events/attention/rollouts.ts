@@ -10,6 +10,17 @@ export const healthWaitStep = (machine: string): string => `all is well before $
 export const waitsForHealth = ({ status, step }: RunSummary): boolean =>
   status === "waiting" && step?.includes(healthWaitStep("")) === true;
 
+/** The endings of the names of the steps in which a run for many machines waits for its turn, and for the end of quiet hours. */
+export const parentWaitSuffixes = {
+  turn: " is under way",
+  quiet: ", after the quiet hours. To go on at once, cancel this run and order it again with --now",
+} as const;
+
+export const waitsToStartChild = ({ step }: RunSummary): boolean => Object.values(parentWaitSuffixes).some((end) => step?.endsWith(end));
+
+/** Whether a guard or another run keeps a run from continuing. */
+export const isHeldBack = ({ behind, guard }: RunSummary): boolean => guard !== undefined || behind !== undefined;
+
 /** Replicated storage needs some minutes after each reboot, which is no reason for a notification. */
 const usualWaitMs = 15 * 60_000;
 

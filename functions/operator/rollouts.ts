@@ -1,5 +1,15 @@
 import type { OperatorApi, PlannedRun, Queued, RolloutTable } from "#adapters/operator/port.ts";
-import { abridged, type Entry, isObject, milliseconds, type RunSummary, type Runs, type RuntimeContext, waitsForHealth } from "#events";
+import {
+  abridged,
+  type Entry,
+  isHeldBack,
+  isObject,
+  milliseconds,
+  type RunSummary,
+  type Runs,
+  type RuntimeContext,
+  waitsForHealth,
+} from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { type Ended, secondAttempt } from "../shared/fleet/child-runs.ts";
 import { isJobWait } from "../shared/rules/journals.ts";
@@ -119,7 +129,7 @@ export function createRollouts({ ports, runs, runtime }: Sources): Required<Pick
     if (end) return ended(end);
     const summary = await runs.unfinished(ports.childRuns.idOf(...child));
     if (!summary) return { state: "under-way" };
-    const isHeld = summary.guard !== undefined || summary.behind !== undefined || isJobWait(summary.step);
+    const isHeld = isHeldBack(summary) || isJobWait(summary.step);
     return { state: summary.status === "asking" ? "asking" : isHeld ? "waiting" : "under-way", run: summary.run, note: summary.reason };
   };
 

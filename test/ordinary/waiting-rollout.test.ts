@@ -60,3 +60,18 @@ test("the plan names a guard that blocks the first machine, and a wait for Jobs 
     expect(rig.phones.of(onCall)).toHaveLength(1);
     expect((await type(`lightsout show ${run}`)).out).toContain(reason);
   }));
+
+test("a Kubernetes upgrade says on the phone and in `show` that it waits for quiet hours, and then for a freeze", () =>
+  withRig({ ...site, siteKeys: { quiet: "00:05-00:12" } }, async (rig) => {
+    const { clock, lightsout, type } = rig;
+    await type("lightsout kubernetes-upgrade --to v1.36.4");
+    await clock.sleep(4 * minutes);
+    const [{ run }] = await lightsout.worker.runs.open();
+    await type(`lightsout approve ${run} --yes`);
+    await clock.sleep(3 * minutes);
+    expect(phoneOf(rig)).toMatch(/Delayed: .*quiet hours/);
+    await type('lightsout freeze --reason "audit"');
+    await clock.sleep(9 * minutes);
+    expect(phoneOf(rig)).toMatch(/Delayed: cp-01: .*audit/);
+    expect((await type(`lightsout show ${run}`)).out).toMatch(/cp-01: .*audit/);
+  }));

@@ -95,10 +95,14 @@ export function showCommand(program: Command, shell: Shell): void {
         const { cause, journal, summary } = found;
         const waiting = waitsFor(journal);
         const rollout = (await findRollout(shell, summary))?.rollout;
+        // The journal has a guard's reason, but not the changing reason of any other wait.
+        const isShown = [summary.step, summary.title, saysOf(found)].some((text) => text?.includes(summary.reason));
+        const isUnexplained = summary.status === "waiting" && !rollout && summary.guard === undefined && !isShown;
         shell.show(rollout ? { ...found, rollout } : found, () => [
           paint("bold", saysOf(found)),
           ...(cause ? [`  cause  ${cause.text}${cause.parent === undefined ? "" : ` (lightsout show ${cause.parent})`}`] : []),
           `  run    ${summaryLine(summary)}`,
+          ...(isUnexplained ? [`  why    ${summary.reason}`] : []),
           "",
           ...(rollout && !all ? [] : journalLines(journal, shell.clock.now(), { all })),
           ...(rollout ? rolloutLines(rollout, saysOf(found)) : []),

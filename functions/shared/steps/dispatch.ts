@@ -1,4 +1,4 @@
-import { type Duration, type EventDefinition, runCancelRequested, type Step, TerminalError } from "#events";
+import { type Duration, type EventDefinition, isHeldBack, parentWaitSuffixes, runCancelRequested, type Step, TerminalError } from "#events";
 import type { Ports } from "../define/define.ts";
 import type { Ended, Queue } from "../fleet/child-runs.ts";
 
@@ -28,7 +28,7 @@ export async function dispatch<Data>(child: ChildRun<Data>, step: Step, ports: P
 /** Waits until no other run of this queue is under way. */
 export async function untilItsTurn(queue: Queue, step: Step, ports: Ports): Promise<void> {
   const isTurn = async () => (await ports.childRuns.isTurnOf(step.self.run, queue)) || undefined;
-  const name = `no other ${queue} is under way`;
+  const name = `no other ${queue}${parentWaitSuffixes.turn}`;
   if (await step.until(name, isTurn, { every: "30s", within: "30d", planned: true })) return;
   throw new TerminalError(`another ${queue} is still running after 30 days`, { hint: "Run `lightsout runs` to find it" });
 }
@@ -40,7 +40,11 @@ export async function untilEnded<Data>(child: ChildRun<Data>, step: Step, ports:
   const look = async () => {
     const ended = await ports.childRuns.ended(step.self.run, name, event as EventDefinition);
     if (ended && ended.status !== "parked") return { ...ended };
-    return (await pause?.hasBegun(run())) ? ("paused" as const) : undefined;
+    if (await pause?.hasBegun(run())) return "paused" as const;
+    const open = await ports.childRuns.openRun(run());
+    // Run lists show this error as the reason for the wait.
+    if (open && isHeldBack(open)) throw new Error(`${open.key}: ${open.reason}`);
+    return undefined;
   };
   const options = { every: "5s", within, planned: { run: "plan", status: "ok", reason: "planned" } } as const;
   let ended = await step.until(`${name}: its end`, look, options);
@@ -101,7 +105,7 @@ export async function untilQuietHoursEnd(next: string, step: Step, { history, po
   for (let waited = "now"; ; ) {
     const quiet = await step.read(`whether it is quiet before ${next} (${waited})`, look);
     if (quiet === null || quiet.until === waited) return;
-    const name = `${next} begins at ${quiet.until}, after the quiet hours. To go on at once, cancel this run and order it again with --now`;
+    const name = `${next} begins at ${quiet.until}${parentWaitSuffixes.quiet}`;
     await step.sleep(name, `${quiet.ms}ms`, { paused: true });
     waited = quiet.until;
   }
