@@ -10,11 +10,11 @@
  * const schema = z.strictObject({ machine: z.string().min(1) });
  */
 export { z } from "zod";
-export { collectEvidence } from "./recovery/steps/lost.ts";
 export {
   createWorker, createWorkerOn, keepLooking, type LeaseTimes, nextRounds, type Precedence, type StoredEventOf, spread, tellLoss,
   type Word, type WorkerOptions,
-} from "./shared/define/compat/deprecated.ts";
+} from "./deprecated.ts";
+export { collectEvidence } from "./recovery/steps/lost.ts";
 export { defineFunction, type FunctionOptions, type GivenPorts as Ports } from "./shared/define/define.ts";
 export { confirmLost } from "./shared/probes/lost.ts";
 export { fence } from "./shared/steps/fence.ts";

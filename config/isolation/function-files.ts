@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { crc32 } from "node:zlib";
 import { type EventDefinition, type FunctionSpec, LightsoutError, leavesGateUnawaited } from "#events";
 import { definedEvents } from "#events/catalogue/define-event.ts";
-import { withImpliedPorts } from "#functions/shared/define/compat/deprecated.ts";
+import { withImpliedPorts } from "#functions/deprecated.ts";
 import { withEventWarnings } from "#functions/shared/define/warnings/declarations.ts";
 import { mistakeIn, notLoaded } from "./function-mistakes.ts";
 import { digestOf, readSources } from "./function-sources.ts";

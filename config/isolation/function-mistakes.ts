@@ -1,7 +1,7 @@
 // What can be wrong with a function's file, and what to do about it.
 import { pathToFileURL } from "node:url";
 import { builtinEvents, type EventDefinition, type FunctionSpec, LightsoutError, nearest } from "#events";
-import { oldPortNames } from "#functions/shared/define/compat/deprecated.ts";
+import { oldPortNames } from "#functions/deprecated.ts";
 import { portNames } from "#functions/shared/define/define.ts";
 import { triggerMistake } from "./function-triggers.ts";
 

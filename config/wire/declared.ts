@@ -5,8 +5,8 @@ import type { ArmRow, OperatorApi } from "#adapters/operator/port.ts";
 import { LightsoutError } from "#events";
 import { refusedBoot } from "#functions/operator/why.ts";
 import type { Ports } from "#functions/shared/define/define.ts";
-import { keptTarget } from "#functions/shared/probes/system.ts";
-import { onTrialText, unstoredTrial } from "#functions/shared/probes/trial.ts";
+import { keptTarget } from "#functions/upgrade/probes/system.ts";
+import { onTrialText, unstoredTrial } from "#functions/upgrade/probes/trial.ts";
 import type { Config } from "../schema/schema.ts";
 import type { RefusedConfig } from "./attention.ts";
 

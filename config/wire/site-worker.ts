@@ -23,6 +23,7 @@ import {
   type Worker,
   type WorkerOptions,
 } from "#events";
+import { oldPortsOf } from "#functions/deprecated.ts";
 import { createGpus } from "#functions/gpus/controllers/gpus.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createPlanActs } from "#functions/operator/observed-plan.ts";
@@ -33,7 +34,6 @@ import { withInheritedOff } from "#functions/recovery/probes/inherited-off.ts";
 import { createBaselines } from "#functions/repair/controllers/baseline/baselines.ts";
 import { createDiagnoses, explainOutage } from "#functions/repair/controllers/diagnosis/diagnoses.ts";
 import { createCapacity } from "#functions/scaling/planner/capacity.ts";
-import { oldPortsOf } from "#functions/shared/define/compat/deprecated.ts";
 import type { Ports } from "#functions/shared/define/define.ts";
 import { createChildRuns } from "#functions/shared/fleet/child-runs.ts";
 import { createDrills } from "#functions/shared/fleet/drills.ts";

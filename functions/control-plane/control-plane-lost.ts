@@ -3,7 +3,6 @@ import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewStart } from "../shared/previews/power.ts";
 import { bootTimeout } from "../shared/probes/lost.ts";
-import { askQuorum } from "../shared/probes/quorum.ts";
 import { agentsIn, agentsStep, bootIdStep, powerOffStep } from "../shared/rules/journals.ts";
 import { isCutByOutlets } from "../shared/rules/mains.ts";
 import { whyNeedless } from "../shared/rules/quorum-loss.ts";
@@ -17,6 +16,7 @@ import { type Adapt, unlessNeedless } from "../shared/steps/steps.ts";
 import { switchOn } from "../shared/steps/switch-on.ts";
 import { inAnyBoot } from "../shared/steps/takes-pods.ts";
 import { returnRecovered } from "../shared/steps/uncordon-verified.ts";
+import { askQuorum } from "./probes/quorum.ts";
 
 /**
  * Power-cycle an unresponsive control plane once while etcd has no quorum, without a cordon or a taint, and verify it when the Kubernetes

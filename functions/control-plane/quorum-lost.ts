@@ -3,10 +3,10 @@ import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewQuorumLost } from "../shared/previews/fleet.ts";
 import { whyBooting } from "../shared/probes/judged-loss.ts";
-import { askQuorum } from "../shared/probes/quorum.ts";
 import { blackoutReason } from "../shared/rules/blackout.ts";
 import { childStepOf, type QuorumPlan, quorumApproval, quorumQuestion, whyNeedless } from "../shared/rules/quorum-loss.ts";
 import { endsOf } from "../shared/steps/dispatch.ts";
+import { askQuorum } from "./probes/quorum.ts";
 
 /**
  * Restore etcd's quorum while the Kubernetes API is down: ask once for all unresponsive control planes, then start `control-plane-lost` for

@@ -1,6 +1,5 @@
 import { driftCheckRequested, firmwareUpdateRequested } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
-import { previewFirmwareUpdate } from "../shared/previews/changes.ts";
 import { changeText } from "../shared/rules/firmware/change.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
@@ -10,6 +9,7 @@ import { detachedOrAgreed } from "../shared/steps/detached.ts";
 import { cordonAndDrain } from "../shared/steps/drain.ts";
 import { orBackInService } from "../shared/steps/service.ts";
 import { returnChecked } from "../shared/steps/uncordon-verified.ts";
+import { previewFirmwareUpdate } from "../upgrade/steps/preview.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "../upgrade/steps/small-cluster.ts";
 import { waitForJobsBeforeDrain } from "../upgrade/steps/wait-for-jobs.ts";
 import { applyImage, applySettings } from "./steps/apply.ts";

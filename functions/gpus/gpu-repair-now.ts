@@ -1,9 +1,9 @@
 import { gpuRepairRequested, nodeRetired, RefusedError } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
-import { previewGpuRepair } from "../shared/previews/gpus.ts";
 import { setAside } from "../shared/rules/gpus/gpu-repair.ts";
 import { restartRunAfterBoot } from "../shared/steps/bring-back.ts";
 import gpuRepair from "./gpu-repair.ts";
+import { previewGpuRepair } from "./steps/preview.ts";
 
 /** Run `gpu-repair` on request, even if a mass failure or a budget blocks the automatic repair. */
 export default defineRunbook(

@@ -2,7 +2,6 @@ import type { GpuFaults } from "#adapters/inventory/port.ts";
 import { gpuRepairDue, nodeRetired, orderedBy, RefusedError, type Step } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
-import { previewGpuRepair } from "../shared/previews/gpus.ts";
 import type { GpuDecision } from "../shared/rules/gpus/gpu-repair.ts";
 import { levelPrefix } from "../shared/rules/journals.ts";
 import { restartLevels } from "../shared/rules/ladder.ts";
@@ -25,6 +24,7 @@ import {
   type State,
   whyOutdated,
 } from "./steps/gpu-repair.ts";
+import { previewGpuRepair } from "./steps/preview.ts";
 
 const needsRestart = ({ next }: State) => restartLevels.some((level) => level === next);
 

@@ -1,7 +1,6 @@
 import { nodeRetired, RefusedError, rebootLabelled, type Step, TerminalError } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
-import { previewRebootRequest } from "../shared/previews/gpus.ts";
 import { seriousFaults } from "../shared/rules/gpus/gpu-storms.ts";
 import { allowedLevels, type RestartLevel } from "../shared/rules/ladder.ts";
 import { passive } from "../shared/rules/traits.ts";
@@ -15,6 +14,7 @@ import { requireTalosRunning } from "../shared/steps/talos-health.ts";
 import { uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 import { untilBack } from "./steps/gpu-proof.ts";
 import { notedOn } from "./steps/gpu-repair.ts";
+import { previewRebootRequest } from "./steps/preview.ts";
 
 /**
  * Reboot a machine through its firmware because NVSentinel asks for it with a label, and remove the label. Any restart since the label was

@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, type GuardSources, openObligations, readJournal, timeoutOn } from "#events";
+import { whyMustStayOff } from "../recovery/probes/stays-off.ts";
 import type { Ports } from "../shared/define/define.ts";
-import { whyMustStayOff } from "../shared/probes/stays-off.ts";
 import { isNameConfirmed } from "../shared/rules/acts.ts";
 import { type Answer, allow, type BuiltinGuard, refuse } from "../shared/rules/verdict.ts";
 import { judgeTaint } from "./manual-fence.ts";

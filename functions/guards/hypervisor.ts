@@ -1,9 +1,9 @@
 import { hypervisorsIn, type Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, type ActVerb, type Clock, ifAnswered, listed, needlessCode, switchesOff, switchesOn, timeoutOn } from "#events";
+import { readHostLoss } from "../recovery/probes/host-loss.ts";
 import type { Ports } from "../shared/define/define.ts";
 import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
 import { type GuestsSeen, guestsOfUndeclared, hostAnswers, lastGuests, readGuests, whyOwnHost } from "../shared/probes/guests.ts";
-import { readHostLoss } from "../shared/probes/host-loss.ts";
 import { judgeLastReading } from "../shared/probes/judged-loss.ts";
 import { whatAnswersOn } from "../shared/probes/mains.ts";
 import { byOperator, disrupts, isNameConfirmed, isPreflight, isShedding, recovers } from "../shared/rules/acts.ts";

@@ -12,12 +12,12 @@ import {
   readJournal,
   switchesOn,
 } from "#events";
+import { askMember, askQuorum, askWorkers, type WorkersSeen } from "../control-plane/probes/quorum.ts";
 import type { Ports } from "../shared/define/define.ts";
 import { isOnTrial } from "../shared/fleet/trials.ts";
 import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
 import { readLossWithoutApi } from "../shared/probes/judged-loss.ts";
 import { bootTimeout } from "../shared/probes/lost.ts";
-import { askMember, askQuorum, askWorkers, type WorkersSeen } from "../shared/probes/quorum.ts";
 import { blackoutRecord, isDownInBlackout } from "../shared/records/blackout.ts";
 import { type ApiOutage, apiOutageRecord, lastNodeRecord } from "../shared/records/control-plane.ts";
 import { restoresQuorum } from "../shared/rules/acts.ts";

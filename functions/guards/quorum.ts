@@ -12,7 +12,6 @@ import {
 } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { askMembers, canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../shared/probes/etcd-picture.ts";
-import { hasEtcdFailedToStart } from "../shared/probes/etcd-service.ts";
 import {
   byOperator,
   isConfirmedCorrection,
@@ -26,6 +25,7 @@ import {
 import { judgeQuorum, memberNameOf } from "../shared/rules/etcd.ts";
 import { traitsOf } from "../shared/rules/traits.ts";
 import { type Answer, type AnswerOrQuestion, allow, type BuiltinGuard, refuse, wait } from "../shared/rules/verdict.ts";
+import { hasEtcdFailedToStart } from "../upgrade/probes/etcd-service.ts";
 import { type ControlPlaneSources, judgeUnknownEtcd } from "./unknown-etcd.ts";
 
 /** How long the control planes have to answer questions about etcd. */

@@ -1,7 +1,7 @@
 // How the other guards treat a declared hypervisor and its guests.
 import { type ActIntent, type GuardSources, hypervisorApproval, switchesOff } from "#events";
+import { pendingHostStart } from "../control-plane/probes/host-start.ts";
 import type { Ports } from "../shared/define/define.ts";
-import { pendingHostStart } from "../shared/probes/host-start.ts";
 import { disrupts, isOrderedRecovery, isPreflight, recovers } from "../shared/rules/acts.ts";
 import { guestStepOf, recoversHypervisor } from "../shared/rules/hypervisor.ts";
 import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, wait, withAdaptedChecks } from "../shared/rules/verdict.ts";

@@ -1,8 +1,8 @@
 import { removalRequested } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
-import { previewRemoval } from "../shared/previews/removal.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { takeSnapshot } from "../shared/steps/snapshot.ts";
+import { previewRemoval } from "./steps/preview.ts";
 import { isRunning, requireAccess } from "./steps/removal/facts.ts";
 import { deleteNode, recordRemoval, removeLeftoverMember } from "./steps/removal/forget.ts";
 import { agreeToRemoval, whileAgreed } from "./steps/removal/question.ts";

@@ -1,7 +1,7 @@
 import type { CapacityRow, CapacityView } from "#adapters/operator/port.ts";
 import type { MachineGpus } from "#events";
+import { gpuModelsOf, gpuUseOf } from "../scaling/rules/gpu-use.ts";
 import type { Member } from "../shared/fleet/fleet.ts";
-import { gpuModelsOf, gpuUseOf } from "../shared/rules/gpu-use.ts";
 
 /**
  * A machine's GPUs; `undefined` if it has none.

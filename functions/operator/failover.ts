@@ -1,10 +1,10 @@
 import type { Failover } from "#adapters/operator/port.ts";
 import { humanDuration, milliseconds } from "#events";
 import { cutAfterMs } from "../recovery/controllers/suspicion.ts";
+import { predictHang } from "../recovery/rules/prediction.ts";
 import { readFirmware } from "../shared/fleet/boots.ts";
 import type { MachineFacts } from "../shared/fleet/status.ts";
 import { hungAfterMs, lateMs, maxGapMs, type SignalRecord, validCalibration } from "../shared/rules/recovery/evidence.ts";
-import { predictHang } from "../shared/rules/recovery/prediction.ts";
 import { canProveOff } from "../shared/rules/ways.ts";
 import type { FleetSources } from "./fleet-view.ts";
 

@@ -15,8 +15,8 @@ import {
   powerFailureText,
   UnsupportedError,
 } from "#events";
+import { readVersions, type VersionsOf } from "../drift/probes/machine-versions.ts";
 import { type MachineFacts, statusOf } from "../shared/fleet/status.ts";
-import { readVersions, type VersionsOf } from "../shared/probes/machine-versions.ts";
 import { judgeIdentity, judgeNode, witnessesThatAgree } from "../shared/rules/identity.ts";
 import { isCutByOutlets } from "../shared/rules/mains.ts";
 import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";

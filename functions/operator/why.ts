@@ -13,13 +13,13 @@ import {
   readJournal,
   runFinished,
 } from "#events";
+import { readVersions } from "../drift/probes/machine-versions.ts";
 import { readCrashSummaries } from "../monitoring/crashes/records.ts";
 import { evictionOf } from "../recovery/controllers/eviction/why.ts";
 import { timedText, timedWakes } from "../scaling/planner/timed-wakes.ts";
 import { whyAwake } from "../scaling/planner/why-awake.ts";
 import { statusOf } from "../shared/fleet/status.ts";
 import { lastGuests } from "../shared/probes/guests.ts";
-import { readVersions } from "../shared/probes/machine-versions.ts";
 import { apiOutageRecord } from "../shared/records/control-plane.ts";
 import { lastEndedOutage } from "../shared/records/outages.ts";
 import { demandsIn } from "../shared/records/scaling.ts";

@@ -6,10 +6,10 @@ import { proveGone } from "../shared/steps/alive.ts";
 import { beginningAnew } from "../shared/steps/bring-back.ts";
 import { detachedOrAgreed } from "../shared/steps/detached.ts";
 import { takeOutOfService } from "../shared/steps/drain.ts";
-import { fenceAndLeaveOff, noteKeptPods } from "../shared/steps/leave-off.ts";
 import { doubtThatOff } from "../shared/steps/off.ts";
 import { switchOff } from "../shared/steps/switch-off.ts";
 import { requireWayToSwitchOff } from "../shared/steps/wake-only.ts";
+import { fenceAndLeaveOff, noteKeptPods } from "./steps/leave-off.ts";
 
 /**
  * Drain a machine and shut it down. The power is forced off only if the request allows it. With `fence`, the machine's pods and volumes are

@@ -2,7 +2,6 @@ import { milliseconds, nodeRetired, nodeReturnedLate, RefusedError, type Step } 
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewLateReturn } from "../shared/previews/nodes.ts";
-import { whyNotReturned } from "../shared/probes/late-return.ts";
 import { beginningAnew } from "../shared/steps/bring-back.ts";
 import { untilCephUnblocks } from "../shared/steps/ceph-blocklist.ts";
 import { proveReturned } from "../shared/steps/service.ts";
@@ -11,6 +10,7 @@ import { outageAttempts, prefixed } from "../shared/steps/steps.ts";
 import { inAnyBoot } from "../shared/steps/takes-pods.ts";
 import { quarantining, returnRecovered } from "../shared/steps/uncordon-verified.ts";
 import { finishLateWake } from "../shared/steps/waking.ts";
+import { whyNotReturned } from "./probes/late-return.ts";
 
 /**
  * Finish a recovery, wake or restart that timed out, or a recovery that was ended, once its machine is back: verify the machine, and remove

@@ -1,9 +1,9 @@
 import { fencedNodeBooted, RefusedError } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewUntaint } from "../shared/previews/nodes.ts";
-import { whyNotReturned } from "../shared/probes/late-return.ts";
 import { beginningAnew } from "../shared/steps/bring-back.ts";
 import { untaint } from "../shared/steps/service.ts";
+import { whyNotReturned } from "./probes/late-return.ts";
 
 /**
  * Remove Lightsout's out-of-service taint from a machine that has booted since it was fenced, even if it is on hold, quarantined or meant

@@ -1,8 +1,8 @@
 import { nodeReady, nodeRetired, repairRequested } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
-import { previewRepair } from "../shared/previews/repair.ts";
 import { restartRunAfterBoot } from "../shared/steps/bring-back.ts";
 import repair from "./repair.ts";
+import { previewRepair } from "./steps/preview.ts";
 
 /**
  * Repair an unhealthy machine on request, up to the level that its diagnosis needs, even if a mass failure or a budget blocks the automatic

@@ -1,12 +1,12 @@
 import { nodeReady, nodeRetired, RefusedError, type RepairLevel, repairDue, repairLevels, type Step, TerminalError } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
-import { previewRepair } from "../shared/previews/repair.ts";
 import { levelPrefix } from "../shared/rules/journals.ts";
 import { levelText } from "../shared/rules/repair.ts";
 import { restartRunAfterBoot } from "../shared/steps/bring-back.ts";
 import { prefixed } from "../shared/steps/steps.ts";
 import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
+import { previewRepair } from "./steps/preview.ts";
 import {
   examineWhenSure,
   failRepair,

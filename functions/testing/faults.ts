@@ -3,7 +3,7 @@ import type { TalosDevice } from "#adapters/os/port.ts";
 import type { Activity, BmcIdentity, BootSignalKind, LogEntry, PowerStatus } from "#adapters/power/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
 import type { ActVerb } from "#events";
-import type { OldFakeApi } from "../shared/define/compat/deprecated.ts";
+import type { OldFakeApi } from "../deprecated.ts";
 
 /** The API of the fake cluster. Everything may be changed at any time. */
 export interface FakeApi extends OldFakeApi {

@@ -10,7 +10,7 @@ import {
   wipesAfterReading,
 } from "#adapters/netboot/port.ts";
 import { isSameJson, LightsoutError, milliseconds, RefusedError } from "#events";
-import type { OldFakeNetboot } from "../shared/define/compat/deprecated.ts";
+import type { OldFakeNetboot } from "../deprecated.ts";
 import type { FakeConfigs } from "./configs.ts";
 import type { Timeline } from "./timeline.ts";
 

@@ -1,7 +1,6 @@
 import { configApplyRequested, driftCheckRequested, listed, type Step } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
-import { previewConfigApply } from "../shared/previews/changes.ts";
 import { readUnapplied } from "../shared/probes/kernel-settings.ts";
 import { storeStep, unappliedStep } from "../shared/rules/journals.ts";
 import { passive } from "../shared/rules/traits.ts";
@@ -19,6 +18,7 @@ import { flawOf } from "./steps/config-health.ts";
 import { type Applying, tryThenKeep, untilTrialsEnd } from "./steps/config-trial.ts";
 import { finishOwnChange } from "./steps/finish-upgrade.ts";
 import { cycledText } from "./steps/hung-reboot.ts";
+import { previewConfigApply } from "./steps/preview.ts";
 import { keepPrevious, restartInto } from "./steps/restart-into.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "./steps/small-cluster.ts";
 import { type ChangeRequest, waitForJobsBeforeDrain } from "./steps/wait-for-jobs.ts";

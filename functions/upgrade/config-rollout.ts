@@ -3,12 +3,12 @@ import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewConfigRollout } from "../shared/previews/fleet.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { type Planned, subjects } from "../shared/rules/upgrade/rollout-plan.ts";
-import { machinesIn } from "../shared/steps/rollout-plan.ts";
 import { digestOf, runningFingerprint } from "./steps/config-change.ts";
 import { needsBootTest, planConfigRollout, questionOf } from "./steps/config-plan.ts";
 import { untilTrialsEnd } from "./steps/config-trial.ts";
 import { rollOut } from "./steps/rollout.ts";
 import { withObstacle } from "./steps/rollout-obstacle.ts";
+import { machinesIn } from "./steps/rollout-plan.ts";
 
 const subject = subjects["config-rollout"];
 

@@ -6,11 +6,11 @@ import { readWorkloads } from "../shared/probes/rollout-workloads.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { type Planned, type RolloutPlan, subjects } from "../shared/rules/upgrade/rollout-plan.ts";
 import { workloadsText } from "../shared/rules/upgrade/rollout-workloads.ts";
-import { canariesText, cycleText, paceText, planRollout, waitsText } from "../shared/steps/rollout-plan.ts";
 import { changesText } from "../shared/steps/system-question.ts";
 import { runningAnywhere } from "./steps/moved.ts";
 import { rollOut } from "./steps/rollout.ts";
 import { withObstacle } from "./steps/rollout-obstacle.ts";
+import { canariesText, cycleText, paceText, planRollout, waitsText } from "./steps/rollout-plan.ts";
 import { examineForRollout } from "./steps/upgrade-plan.ts";
 
 const subject = subjects.rollout;

@@ -1,7 +1,6 @@
 import { DeviceError, type Step, TerminalError, upgradeRequested } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
-import { previewUpgrade } from "../shared/previews/changes.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { checkBeforeChange, checkWhenDrained, type Proof } from "../shared/steps/checks.ts";
@@ -18,6 +17,7 @@ import { finishUpgrade, noteProvenSystem, notStartedCold } from "./steps/finish-
 import { cycledText } from "./steps/hung-reboot.ts";
 import { movedText } from "./steps/moved.ts";
 import { startNewSystem } from "./steps/new-system.ts";
+import { previewUpgrade } from "./steps/preview.ts";
 import { reportRollback, waitForRollback } from "./steps/rollback.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "./steps/small-cluster.ts";
 import { type Outcome, oldVersionText, requireServing, requireUpgraded, type Started, waitForOutcome } from "./steps/upgrade.ts";

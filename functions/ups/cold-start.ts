@@ -2,8 +2,8 @@ import { coldStartRequested, listed, TerminalError } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewColdStart } from "../shared/previews/fleet.ts";
 import { beginningAnew } from "../shared/steps/bring-back.ts";
-import { allBack, approvePlan, etcdServes, findNotStarted, startStage, waitForStage, wakeSleepers } from "../shared/steps/cold-start.ts";
-import { planColdStart } from "../shared/steps/cold-start-plan.ts";
+import { allBack, approvePlan, etcdServes, findNotStarted, startStage, waitForStage, wakeSleepers } from "./steps/cold-start.ts";
+import { planColdStart } from "./steps/cold-start-plan.ts";
 
 /** After a blackout, bring everything back in order, one machine after another, without needing the cluster's API. */
 export default defineRunbook(

@@ -1,6 +1,6 @@
 import type { Device, Pod } from "#adapters/scheduling/port.ts";
-import { allocate, choicesOn, whyNot } from "#functions/shared/rules/scheduling/fit.ts";
-import { type Placing, place } from "#functions/shared/rules/scheduling/placement.ts";
+import { allocate, choicesOn, whyNot } from "#functions/scaling/rules/fit.ts";
+import { type Placing, place } from "#functions/scaling/rules/placement.ts";
 import { claim, GiB, gpu, label, podsOf, selects, shapeOf, sleeperOf } from "../functions/shapes.ts";
 
 /** 10,000 pods of 200 shapes, and 1,000 machines, or a multiple of both. */

@@ -1,7 +1,7 @@
 import type { Pod } from "#adapters/scheduling/port.ts";
 import { chooseSurplus } from "#functions/scaling/planner/surplus.ts";
-import { whyNot } from "#functions/shared/rules/scheduling/fit.ts";
-import { place, type Sleeper } from "#functions/shared/rules/scheduling/placement.ts";
+import { whyNot } from "#functions/scaling/rules/fit.ts";
+import { place, type Sleeper } from "#functions/scaling/rules/placement.ts";
 import { busyMember, choosingAmong } from "../functions/scaling/busy-fleet.ts";
 import { selects } from "../functions/shapes.ts";
 import { largeSite, slowly, tied } from "./plan.ts";

@@ -1,5 +1,5 @@
 import type { Amounts, Device, DeviceRequest, Pod, Shape, Template } from "#adapters/scheduling/port.ts";
-import type { Sleeper } from "#functions/shared/rules/scheduling/placement.ts";
+import type { Sleeper } from "#functions/scaling/rules/placement.ts";
 
 export const GiB = 2 ** 30;
 export const gpu = "nvidia.com/gpu";

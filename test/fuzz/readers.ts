@@ -27,7 +27,7 @@ import { cephHealth, longhornHealth } from "#adapters/storage/storage.ts";
 import { readMachinesCsv } from "#config/schema/machines-csv.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, sameSerial, sameUuid, systemClock } from "#events";
 import { readKernelLine } from "#functions/gpus/controllers/kernel-log.ts";
-import { spareCapacity } from "#functions/shared/rules/scheduling/placement.ts";
+import { spareCapacity } from "#functions/scaling/rules/placement.ts";
 import { createRecipe, growth, type Meter, type Read } from "./growth.ts";
 import type { Dice } from "./mutate.ts";
 import { bodies, readBody } from "./redfish.ts";

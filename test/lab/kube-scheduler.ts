@@ -2,7 +2,7 @@ import { amounts, requestsOf } from "#adapters/cluster/kubernetes/requests.ts";
 import { nodeFacts, taintsOf } from "#adapters/cluster/kubernetes/scheduling/node.ts";
 import { shapeOf } from "#adapters/cluster/kubernetes/scheduling/shape.ts";
 import type { Clock } from "#events";
-import { whyNot } from "#functions/shared/rules/scheduling/fit.ts";
+import { whyNot } from "#functions/scaling/rules/fit.ts";
 import { kubeTime, readyOf } from "./kube-node.ts";
 import { type SimNode, type SimPod, tolerates } from "./kube-objects.ts";
 import type { KubeStore } from "./kube-store.ts";

@@ -14,4 +14,4 @@ export function brokenPromises(versions: readonly string[], part: PartName, now:
 }
 
 export const advice =
-  "Programs that were written for a release must keep working. Put it back, beside what is new; old names go to functions/shared/define/compat/deprecated.ts, and new members of a port are optional.";
+  "Programs that were written for a release must keep working. Put it back, beside what is new; old names go to functions/deprecated.ts, and new members of a port are optional.";

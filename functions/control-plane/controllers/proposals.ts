@@ -19,13 +19,13 @@ import {
   worstVerdict,
 } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
-import { pendingHostStart } from "../../shared/probes/host-start.ts";
 import { whyBooting } from "../../shared/probes/judged-loss.ts";
 import { type ApiOutage, lastNodeRecord, type MemberState } from "../../shared/records/control-plane.ts";
 import { restoresQuorum } from "../../shared/rules/acts.ts";
 import { isCutByOutlets } from "../../shared/rules/mains.ts";
 import { approvalItems, childStepOf } from "../../shared/rules/quorum-loss.ts";
 import { wakesOnly } from "../../shared/rules/ways.ts";
+import { pendingHostStart } from "../probes/host-start.ts";
 
 /** How long to wait after an unsuccessful proposal before making the next one. A proposal is a `quorum-lost` event. */
 const retryMs = 5 * 60_000;

@@ -16,8 +16,6 @@ import {
 import type { Ports } from "../../shared/define/define.ts";
 import { controlPlanesOf } from "../../shared/probes/etcd-picture.ts";
 import { readLossWithoutApi, whyBooting } from "../../shared/probes/judged-loss.ts";
-import { askMs, askQuorum } from "../../shared/probes/quorum.ts";
-import { canWorkersWitness } from "../../shared/probes/worker-witness.ts";
 import {
   type ApiOutage,
   apiOutageRecord,
@@ -29,6 +27,8 @@ import {
 } from "../../shared/records/control-plane.ts";
 import { maintenanceMarks } from "../../shared/rules/maintenance.ts";
 import type { MemberSeen } from "../../shared/rules/quorum-loss.ts";
+import { askMs, askQuorum } from "../probes/quorum.ts";
+import { canWorkersWitness } from "../probes/worker-witness.ts";
 import { quorumLoss } from "./etcd-problems.ts";
 import { createProposer } from "./proposals.ts";
 

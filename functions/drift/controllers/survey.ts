@@ -3,7 +3,7 @@ import type { Declared } from "#adapters/machineconfig/port.ts";
 import { talosRecord } from "#adapters/os/port.ts";
 import { bucketCopy, completeKey, mapInSlices, type RunSummary, type RuntimeContext } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
-import { readVersions } from "../../shared/probes/machine-versions.ts";
+import { readVersions } from "../probes/machine-versions.ts";
 import { type Difference, differencesOf, type LastSeen } from "../rules/differences.ts";
 import { followReports } from "./reports.ts";
 

@@ -14,12 +14,12 @@ import {
   type RuntimeContext,
   timeoutOn,
 } from "#events";
+import { whyNot } from "../../scaling/rules/fit.ts";
 import type { Ports } from "../../shared/define/define.ts";
 import { readFacts } from "../../shared/fleet/read-facts.ts";
 import { type MachineFacts, shouldServe } from "../../shared/fleet/status.ts";
 import { type CordonRecord, cordonRecord } from "../../shared/records/cordons.ts";
 import { outForRepairOf } from "../../shared/rules/out-for-repair.ts";
-import { whyNot } from "../../shared/rules/scheduling/fit.ts";
 
 /** Long enough for a drain and a firmware update. */
 const lastingHours = 4;

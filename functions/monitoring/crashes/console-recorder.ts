@@ -13,10 +13,10 @@ import {
   UnsupportedError,
   withTimeout,
 } from "#events";
-import { maxLineLength } from "../../shared/rules/crashes/lines.ts";
 import { type ConsoleOf, type ConsoleWanted, isConsoleBusy, wantedKey, wantedPrefix } from "./console-sharing.ts";
 import { findUnrecorded, type Unrecorded, unrecordedKey } from "./problems.ts";
 import type { RecentOutput } from "./recent-output.ts";
+import { maxLineLength } from "./rules/lines.ts";
 
 const retryMs = 60_000;
 const openTimeoutMs = 25_000;

@@ -1,10 +1,10 @@
 import { type Controller, dayMs, minuteMs, type Round, type RuntimeContext, resyncMs, shareOf, withTimeout } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { followOutages, outageKey, outageRecords, type RecentOutages } from "../../shared/records/outages.ts";
-import { findTellingLine } from "../../shared/rules/crashes/telling-line.ts";
 import type { OutageRecord } from "../../shared/rules/outage.ts";
 import type { RecentOutput } from "./recent-output.ts";
 import { type CrashFinding, crashesOf, removeExpiredCrashes, saveFindings } from "./records.ts";
+import { findTellingLine } from "./rules/telling-line.ts";
 import { attempt, type CrashDevices, readBmcLog, readKernelLog } from "./sources.ts";
 
 /** How long before an outage a log line may have been written and still explain the outage. */

@@ -1,6 +1,6 @@
 import type { Clock } from "#events";
-import { bytesOfLine, plainLine } from "../../shared/rules/crashes/lines.ts";
-import { isFatal } from "../../shared/rules/crashes/telling-line.ts";
+import { bytesOfLine, plainLine } from "./rules/lines.ts";
+import { isFatal } from "./rules/telling-line.ts";
 
 /** How much output is kept for a running machine (`tailBytes`), and for a machine that has printed a fatal line (`crashBytes`). */
 const tailBytes = 8 * 1024;

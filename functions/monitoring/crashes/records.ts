@@ -1,8 +1,8 @@
 import type { Crash, CrashSource, CrashSummary, CrashText } from "#adapters/operator/port.ts";
 import { createRecords, type EventStore, encodeToken, type Records, type RuntimeContext } from "#events";
 import { attachEvidence, outageKey } from "../../shared/records/outages.ts";
-import type { TellingLine } from "../../shared/rules/crashes/telling-line.ts";
 import { type OutageRecord, retentionMs } from "../../shared/rules/outage.ts";
+import type { TellingLine } from "./rules/telling-line.ts";
 
 // The index of crashes is in the bucket of the outage log. The full texts have their own bucket, which no instance copies into memory.
 

@@ -2,10 +2,10 @@ import type { CrashSource } from "#adapters/operator/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
 import { type Clock, explain, ignoreDeviceFailure, UnsupportedError } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
-import { lastLines, plainLine } from "../../shared/rules/crashes/lines.ts";
-import { findTellingLine, lowestRank, signatureOf, type TellingLine } from "../../shared/rules/crashes/telling-line.ts";
 import type { OutageRecord } from "../../shared/rules/outage.ts";
 import type { CrashFinding } from "./records.ts";
+import { lastLines, plainLine } from "./rules/lines.ts";
+import { findTellingLine, lowestRank, signatureOf, type TellingLine } from "./rules/telling-line.ts";
 
 /** Together with the recorded console and kernel stream, these limits keep the text of an outage within 64 KiB. */
 const kernelLogBytes = 20 * 1024;

@@ -1,9 +1,9 @@
 import { countsGpus } from "#adapters/cluster/port.ts";
 import { type Lamp, type MachineStatus, type Tile, type Words, wordFor } from "#adapters/operator/port.ts";
 import { guardText, personText, powerFailureText, type RunSummary } from "#events";
+import type { VersionsOf } from "../../drift/probes/machine-versions.ts";
 import type { Member } from "../../shared/fleet/fleet.ts";
 import { expectedGpus, gpuFaultOf, hasGpuDevices, isHealthy, type MachineFacts, missingGpus, statusOf } from "../../shared/fleet/status.ts";
-import type { VersionsOf } from "../../shared/probes/machine-versions.ts";
 import { judgeFault } from "../../shared/rules/gpus/gpu-verdict.ts";
 import { takesItsPods } from "../../shared/rules/out-for-repair.ts";
 import type { TraitsById } from "../../shared/rules/traits.ts";

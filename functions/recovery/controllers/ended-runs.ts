@@ -16,7 +16,6 @@ import {
   readJournal,
   wakeRequested,
 } from "#events";
-import type { NotedBefore } from "../../shared/probes/late-return.ts";
 import type { TalosVerdict } from "../../shared/probes/talos-health.ts";
 import {
   agentsIn,
@@ -29,6 +28,7 @@ import {
   systemIn,
   talosFaultSuffix,
 } from "../../shared/rules/journals.ts";
+import type { NotedBefore } from "../probes/late-return.ts";
 
 /** A run that has left a mark or a quarantine. */
 export interface EndedRun {

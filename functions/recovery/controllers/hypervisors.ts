@@ -23,11 +23,11 @@ import type { Ports } from "../../shared/define/define.ts";
 import { lastPowerOn } from "../../shared/fleet/last-power-on.ts";
 import { trustNow } from "../../shared/fleet/restrictions.ts";
 import { hostAnswers, readGuests, whyOwnHost } from "../../shared/probes/guests.ts";
-import { readHostLoss } from "../../shared/probes/host-loss.ts";
 import { bootTimeout } from "../../shared/probes/lost.ts";
 import { graceMsOf, type LossWatch, watchesOf, watchOf } from "../../shared/probes/watcher.ts";
 import { recoversHypervisor } from "../../shared/rules/hypervisor.ts";
 import { cannotBeCut } from "../../shared/rules/ways.ts";
+import { readHostLoss } from "../probes/host-loss.ts";
 
 const everyMs = 20_000;
 /** The pause after a request that ended without an action and without an operator's decision. It doubles each time. */

@@ -20,10 +20,10 @@ import {
 import type { Ports } from "../../shared/define/define.ts";
 import { trustNow } from "../../shared/fleet/restrictions.ts";
 import { isServing, nodeWithGpus } from "../../shared/probes/gpus-offered.ts";
-import { isReporting, whyNotReturned } from "../../shared/probes/late-return.ts";
 import { createPodsProbe } from "../../shared/probes/takes-pods.ts";
 import { judgeTalos } from "../../shared/probes/talos-health.ts";
 import { heldByNode, holdText } from "../../shared/rules/holds.ts";
+import { isReporting, whyNotReturned } from "../probes/late-return.ts";
 import { type EndedRun, readEndedRun, setBy } from "./ended-runs.ts";
 
 const atOnce = 16;

@@ -1,7 +1,7 @@
 // Finds the workloads that only one machine or failure domain may run. It ignores room, so it is quick enough for any fleet.
 import type { Load, Shape, Template } from "#adapters/scheduling/port.ts";
 import { memoize } from "#events";
-import { allows, labelOf } from "../../shared/rules/scheduling/fit.ts";
+import { allows, labelOf } from "../../scaling/rules/fit.ts";
 
 /**
  * Returns a function that narrows down the Nodes that a pod may select. Each pod with a local volume has a shape of its own, so trying

@@ -1,7 +1,7 @@
 // Whether the pods of lost Nodes would fit on the other machines.
 import type { BoundPod, Load, NodeLoad } from "#adapters/scheduling/port.ts";
-import { whyNot } from "../../shared/rules/scheduling/fit.ts";
-import { longestShape, maxMoving, type Placing, place } from "../../shared/rules/scheduling/placement.ts";
+import { whyNot } from "../../scaling/rules/fit.ts";
+import { longestShape, maxMoving, type Placing, place } from "../../scaling/rules/placement.ts";
 
 /** The cluster's Nodes, and the machines that would join them for a pending pod. */
 export interface Around extends Pick<Placing, "coming" | "selects" | "sleepers"> {

@@ -3,11 +3,11 @@ import type { Ports } from "../../shared/define/define.ts";
 import { graceMsOf } from "../../shared/probes/watcher.ts";
 import { powerOnStep } from "../../shared/rules/journals.ts";
 import { cordonLost } from "../../shared/steps/cordon-lost.ts";
-import { isInMaintenance } from "../../shared/steps/maintenance.ts";
 import { powerOn } from "../../shared/steps/power.ts";
 import { nodeIfReachable } from "../../shared/steps/restarted.ts";
 import { orBackInService } from "../../shared/steps/service.ts";
 import { prefixed, unlessNeedless } from "../../shared/steps/steps.ts";
+import { isInMaintenance } from "./maintenance.ts";
 
 /** A requested recovery has no grace period, but its machine needs time to boot too. */
 const leastBootMs = 3 * minuteMs;

@@ -3,9 +3,9 @@ import { humanDuration, milliseconds, minuteMs } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { type Fleet, isAwake, isWake, type Member, neverSleeps, type Pool, waitsForPerson, whyNotWoken } from "../../shared/fleet/fleet.ts";
 import { bootTimeout } from "../../shared/probes/lost.ts";
-import { place } from "../../shared/rules/scheduling/placement.ts";
 import { idleMs, type StorageNodes, whyItStays } from "../planner/down.ts";
 import { asHost, asSleeper, cheapestFirst, wattsBudgetOf } from "../planner/up.ts";
+import { place } from "../rules/placement.ts";
 
 /** A wake or a sleep that cluster-autoscaler has requested. It is kept until the fleet picture shows its result. */
 export type Order = {

@@ -2,9 +2,9 @@ import { byHand, groupByPlace, lightsout, type Problem, patienceMs } from "#even
 import type { Ports } from "../../shared/define/define.ts";
 import { type Fleet, isAwake, whyNotWoken } from "../../shared/fleet/fleet.ts";
 import { isRecent, wornBy } from "../../shared/records/scaling.ts";
-import { whyNot } from "../../shared/rules/scheduling/fit.ts";
 import { findMissedWakes, findSleptThrough } from "../planner/timed-wakes.ts";
 import { heldCauses, wattsBudgetOf } from "../planner/up.ts";
+import { whyNot } from "../rules/fit.ts";
 import { findPodsBehindOthers } from "./blocked-pods.ts";
 
 type Judging = Pick<Ports, "policy" | "scheduling">;

@@ -1,8 +1,8 @@
 // Finds the pods that keep a pending pod off a machine. These checks are quick and optimistic: moves.ts confirms each result.
 import type { Amounts, BoundPod, Load, NodeLoad, Pod, Room, Scheduling, Shape } from "#adapters/scheduling/port.ts";
-import { allocate, allows, choicesOn, whole, whyNot } from "../../shared/rules/scheduling/fit.ts";
-import { createNeighbours, type Neighbours } from "../../shared/rules/scheduling/neighbours.ts";
-import type { Host } from "../../shared/rules/scheduling/placement.ts";
+import { allocate, allows, choicesOn, whole, whyNot } from "../rules/fit.ts";
+import { createNeighbours, type Neighbours } from "../rules/neighbours.ts";
+import type { Host } from "../rules/placement.ts";
 
 type Selects = Scheduling["selects"];
 

@@ -1,7 +1,7 @@
 import type { Amounts, BoundPod, NodeLoad, PendingPod, Pod } from "#adapters/scheduling/port.ts";
 import type { Member } from "../../shared/fleet/fleet.ts";
-import { byText } from "../../shared/rules/scheduling/packing.ts";
-import { type Host, type Placing, place } from "../../shared/rules/scheduling/placement.ts";
+import { byText } from "../rules/packing.ts";
+import { type Host, type Placing, place } from "../rules/placement.ts";
 import { createHostFinder, createRivalFinder, type Effort, fewestInTheWay, isWithin, roomWithout } from "./in-the-way.ts";
 import { keepingOff } from "./tried.ts";
 

@@ -2,9 +2,9 @@
 import type { BoundPod, Load, PendingPod, Pod } from "#adapters/scheduling/port.ts";
 import { type Fleet, isInService, type Member, neverSleeps, otherScaler } from "../../shared/fleet/fleet.ts";
 import { isPaused, type MoveAttempt } from "../../shared/records/moves.ts";
-import { toleratesCordon } from "../../shared/rules/scheduling/fit.ts";
-import { byText } from "../../shared/rules/scheduling/packing.ts";
-import { type Placement, type Placing, place } from "../../shared/rules/scheduling/placement.ts";
+import { toleratesCordon } from "../rules/fit.ts";
+import { byText } from "../rules/packing.ts";
+import { type Placement, type Placing, place } from "../rules/placement.ts";
 import { createHostFinder } from "./in-the-way.ts";
 import { afterMoves, effortFor, findMoves, type Move } from "./moves.ts";
 import { keepingOff } from "./tried.ts";

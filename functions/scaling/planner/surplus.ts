@@ -1,8 +1,8 @@
 import type { Load, NodeLoad, Scheduling } from "#adapters/scheduling/port.ts";
 import { type Fleet, isInService, type Member, takesPods } from "../../shared/fleet/fleet.ts";
-import { gpuUseOf } from "../../shared/rules/gpu-use.ts";
-import { byText } from "../../shared/rules/scheduling/packing.ts";
-import { createRelocation, type Relocation } from "../../shared/rules/scheduling/relocation.ts";
+import { gpuUseOf } from "../rules/gpu-use.ts";
+import { byText } from "../rules/packing.ts";
+import { createRelocation, type Relocation } from "../rules/relocation.ts";
 
 /**
  * `surplus`: all pods of the machine fit on machines that stay awake. Otherwise, the reason why the machine is needed. `costlier`: the pods

@@ -2,8 +2,8 @@ import type { Load, PendingPod, Pod, Room, Scheduling, Shape, Template } from "#
 import { canonical, isSameJson, stableId } from "#events";
 import { type Fleet, type Member, takesPods } from "../../shared/fleet/fleet.ts";
 import { type Demand, isAboutAsMuch, type Tried } from "../../shared/records/scaling.ts";
-import { nodeName, whyNot } from "../../shared/rules/scheduling/fit.ts";
-import { whyNotBeside } from "../../shared/rules/scheduling/neighbours.ts";
+import { nodeName, whyNot } from "../rules/fit.ts";
+import { whyNotBeside } from "../rules/neighbours.ts";
 
 /** A workload stops waking machines, and an operator is notified, when this many kinds of machine have not helped it. */
 const maxTried = 3;

@@ -15,8 +15,8 @@ import {
 import type { ScalingSources } from "../../shared/fleet/read-fleet.ts";
 import type { Wake } from "../../shared/ports/capacity.ts";
 import { airingCause, isAlike, minimumCause, openRequests } from "../../shared/records/scaling.ts";
-import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../../shared/rules/scheduling/placement.ts";
 import { createWattsBudget, peakWatts } from "../../shared/rules/watts.ts";
+import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../rules/placement.ts";
 import { type PlannedMove, planMoves } from "./room.ts";
 import { keepingOff, withoutTried } from "./tried.ts";
 

@@ -4,10 +4,10 @@ import { listed, RefusedError, type Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import type { Fleet } from "../../shared/fleet/fleet.ts";
 import { type MoveAttempt, maxAttempts } from "../../shared/records/moves.ts";
-import { whyNot } from "../../shared/rules/scheduling/fit.ts";
 import { roomWithout } from "../planner/in-the-way.ts";
 import { failedAttempts, isRuledOut, openAttempts, whyNoEvictions, whyNotEvicted } from "../planner/room.ts";
 import { placeOnServing } from "../planner/up.ts";
+import { whyNot } from "../rules/fit.ts";
 
 type Request = Pick<MoveAttempt, "evicts" | "machine" | "pod">;
 

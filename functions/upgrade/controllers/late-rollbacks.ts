@@ -12,8 +12,8 @@ import {
   upgradeRequested,
 } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
-import { readBootFailure } from "../../shared/probes/boot-failure.ts";
 import { bootIdIn, targetIn } from "../../shared/rules/journals.ts";
+import { readBootFailure } from "../probes/boot-failure.ts";
 
 const lookBackMs = 7 * 86_400_000;
 /** Until Talos has written the start of this boot to its kernel log, the failed boot looks like the current one. */

@@ -14,8 +14,8 @@ import {
 import type { Ports } from "../../shared/define/define.ts";
 import type { Supply } from "../../shared/fleet/supplies.ts";
 import { bootTimeout } from "../../shared/probes/lost.ts";
-import { stagesOf } from "../../shared/rules/stages.ts";
 import { batteryReason, dueSince, type UpsSeen } from "../../shared/rules/ups/battery.ts";
+import { stagesOf } from "../rules/stages.ts";
 import { createOrders, endedAs, hasEnded, isFrozen, type Order, obstacle, type Stuck, stuckOf } from "./orders.ts";
 
 /** What is known in one round of the UPS controller. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { DeviceError, healthyRecord } from "#events";
-import { askMember } from "#functions/shared/probes/quorum.ts";
+import { askMember } from "#functions/control-plane/probes/quorum.ts";
 import { type StartsSite, startsSite } from "../recovery/starts-site.ts";
 
 /** Every call to the API, and to the Talos of a machine that is down, now takes its whole timeout. */

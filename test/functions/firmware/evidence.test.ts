@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { DeviceError, UnsupportedError } from "#events";
-import { findSideEffects } from "#functions/shared/rules/firmware/side-effects.ts";
+import { findSideEffects } from "#functions/firmware/rules/side-effects.ts";
 import { shows } from "../rig.ts";
 import { bios, bmc, machine, minutes, settings, startFirmwareSite } from "./site.ts";
 

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import driftCheck from "#functions/drift/drift-check.ts";
 import driftRepair from "#functions/drift/drift-repair.ts";
+import { readVersions } from "#functions/drift/probes/machine-versions.ts";
 import { viewFleet } from "#functions/operator/fleet-view.ts";
 import { createStories, headlineOf } from "#functions/operator/story.ts";
 import powerCycle from "#functions/power/power-cycle.ts";
@@ -8,7 +9,6 @@ import nodeLost from "#functions/recovery/node-lost.ts";
 import recover from "#functions/recovery/recover.ts";
 import { readFacts } from "#functions/shared/fleet/read-facts.ts";
 import { statusOf } from "#functions/shared/fleet/status.ts";
-import { readVersions } from "#functions/shared/probes/machine-versions.ts";
 import { traitsById } from "#functions/shared/rules/traits.ts";
 import rollout from "#functions/upgrade/rollout.ts";
 import upgrade from "#functions/upgrade/upgrade.ts";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Pod, Shape } from "#adapters/scheduling/port.ts";
-import { whyNot } from "#functions/shared/rules/scheduling/fit.ts";
-import { type Placing, place, type Sleeper, whyNotOthers } from "#functions/shared/rules/scheduling/placement.ts";
+import { whyNot } from "#functions/scaling/rules/fit.ts";
+import { type Placing, place, type Sleeper, whyNotOthers } from "#functions/scaling/rules/placement.ts";
 import { claim, GiB, gpu, label, podsOf, selects, shapeOf, sleeperOf } from "../shapes.ts";
 
 const hostOf = ({ machine, template }: Sleeper) => ({ machine, template, free: template.room });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { upgradeRolledBack } from "#events";
-import { findBootFailure } from "#functions/shared/rules/upgrade/boot-failure.ts";
 import { joinTimeoutEvent, runtimeCrashEvent } from "#functions/testing/deadlines.ts";
+import { findBootFailure } from "#functions/upgrade/rules/boot-failure.ts";
 import upgrade from "#functions/upgrade/upgrade.ts";
 import { endOf } from "../clusters.ts";
 import { type Rig, shows, startRig } from "../rig.ts";

@@ -6,9 +6,9 @@ import powerOff from "#functions/power/power-off.ts";
 import powerOn from "#functions/power/power-on.ts";
 import nodeLost from "#functions/recovery/node-lost.ts";
 import { judgeEtcd } from "#functions/shared/rules/etcd.ts";
-import { stagesOf } from "#functions/shared/rules/stages.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import coldStart from "#functions/ups/cold-start.ts";
+import { stagesOf } from "#functions/ups/rules/stages.ts";
 import { lastOf, type Rig, shows, startRig } from "../rig.ts";
 
 const site: readonly FakeMachineOptions[] = [

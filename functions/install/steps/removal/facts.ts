@@ -1,10 +1,10 @@
 import type { RemovalEffect } from "#adapters/storage/port.ts";
 import { answerOrReason, applyManifest, listed, RefusedError } from "#events";
+import { spareCapacity } from "../../../scaling/rules/placement.ts";
 import type { Ports } from "../../../shared/define/define.ts";
 import { controlPlanesOf, etcdOf, pictureOf } from "../../../shared/probes/etcd-picture.ts";
 import { judgeQuorum } from "../../../shared/rules/etcd.ts";
 import { hasBmcThatCuts } from "../../../shared/rules/ladder.ts";
-import { spareCapacity } from "../../../shared/rules/scheduling/placement.ts";
 import { cannotBeCut } from "../../../shared/rules/ways.ts";
 import { findMember, type OwnMember } from "../../../shared/steps/etcd.ts";
 import { mustBeOff } from "../../../shared/steps/off.ts";

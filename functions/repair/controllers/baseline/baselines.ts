@@ -3,10 +3,10 @@ import { type Clock, createLedger, type EventStore, listed, RefusedError } from 
 import type { Baselines, Differences } from "../../../shared/ports/baselines.ts";
 import { createBaselineRecords } from "../../../shared/records/baseline.ts";
 import type { Baseline, Reading } from "../../../shared/rules/baseline/baseline.ts";
-import { accept, beforeChange, compare, isNewLoss, withIgnored } from "../../../shared/rules/baseline/compare.ts";
 import { withoutGpus } from "../../../shared/rules/baseline/gpus.ts";
-import { lossText, unreadText } from "../../../shared/rules/baseline/kinds.ts";
-import { baselineRows, notReady } from "../../../shared/rules/baseline/rows.ts";
+import { accept, beforeChange, compare, isNewLoss, withIgnored } from "../../rules/baseline/compare.ts";
+import { lossText, unreadText } from "../../rules/baseline/kinds.ts";
+import { baselineRows, notReady } from "../../rules/baseline/rows.ts";
 import { type BaselinePorts, readProvided } from "./read.ts";
 
 /** Compares machines with their baselines on request, for runs and operators. */

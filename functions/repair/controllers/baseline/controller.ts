@@ -6,7 +6,7 @@ import { watchNodeChanges } from "../../../shared/fleet/node-changes.ts";
 import { nodesSeen } from "../../../shared/fleet/nodes-seen.ts";
 import { baselineRecord, createBaselineRecords } from "../../../shared/records/baseline.ts";
 import type { Baseline } from "../../../shared/rules/baseline/baseline.ts";
-import { compare } from "../../../shared/rules/baseline/compare.ts";
+import { compare } from "../../rules/baseline/compare.ts";
 import { findBaselineProblems } from "./problems.ts";
 import { type ReadStorage, readProvided } from "./read.ts";
 

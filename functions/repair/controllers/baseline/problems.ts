@@ -5,7 +5,7 @@ import { readFacts } from "../../../shared/fleet/read-facts.ts";
 import { type MachineFacts, shouldServe } from "../../../shared/fleet/status.ts";
 import { baselineRecord } from "../../../shared/records/baseline.ts";
 import type { Expected } from "../../../shared/rules/baseline/baseline.ts";
-import { lossText, unreadText } from "../../../shared/rules/baseline/kinds.ts";
+import { lossText, unreadText } from "../../rules/baseline/kinds.ts";
 
 const unreadAfterMs = 30 * 60_000;
 const maxDescribed = 5;

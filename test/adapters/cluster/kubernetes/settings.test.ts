@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { quantity } from "#adapters/cluster/kubernetes/requests.ts";
-import { spareCapacity } from "#functions/shared/rules/scheduling/placement.ts";
+import { spareCapacity } from "#functions/scaling/rules/placement.ts";
 import type { KubeObject } from "#test/lab/kube-objects.ts";
 import { createRack } from "./rack.ts";
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { requestsOf } from "#adapters/cluster/kubernetes/requests.ts";
 import { nodeFacts } from "#adapters/cluster/kubernetes/scheduling/node.ts";
 import { loadOf } from "#adapters/cluster/kubernetes/scheduling/read-once.ts";
-import { spareCapacity } from "#functions/shared/rules/scheduling/placement.ts";
+import { spareCapacity } from "#functions/scaling/rules/placement.ts";
 
 interface Shape {
   readonly allocatable?: object;

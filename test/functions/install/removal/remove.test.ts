@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { planEvent } from "#events";
 import remove from "#functions/install/remove.ts";
+import { previewRemoval } from "#functions/install/steps/preview.ts";
 import powerOn from "#functions/power/power-on.ts";
-import { previewRemoval } from "#functions/shared/previews/removal.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { breakSystem, cluster, controlPlanes, wasUntouched } from "../../clusters.ts";
 import { type Rig, shows, startRig } from "../../rig.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findTellingLine } from "#functions/shared/rules/crashes/telling-line.ts";
+import { findTellingLine } from "#functions/monitoring/crashes/rules/telling-line.ts";
 
 const oops = (address: string, place: string) => [
   `[ 81.1] BUG: kernel NULL pointer dereference, address: ${address}`,
