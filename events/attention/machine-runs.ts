@@ -6,6 +6,7 @@ import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import { approvalCommand } from "../problems/approval-command.ts";
 import { lightsout } from "../problems/command.ts";
 import type { Advice } from "../problems/suggestion.ts";
+import { ownHalfInstallation } from "../runs/journal-queries.ts";
 import type { RunSummary } from "../runs/runs.ts";
 import { isRecovery } from "../state/incidents.ts";
 import type { SiteRecords } from "./site.ts";
@@ -63,9 +64,11 @@ export function adviceForQuestion({ key, run, step }: RunSummary): Advice {
 }
 
 /** How to continue a parked run. Only a person can tell which answer is true, unless the step is known to have had no effect. */
-export function adviceForParked({ hadNoEffect, key, run, step, title = step }: RunSummary): Advice {
-  const answers = hadNoEffect ? ["did-not-happen", "happened", "abandon"] : ["happened", "did-not-happen", "abandon"];
-  const commands = [lightsout("show", run), ...answers.map((answer) => lightsout("resume", run, answer))];
+export function adviceForParked({ hadNoEffect, key, obligations = [], run, step, title = step }: RunSummary): Advice {
+  const answers = hadNoEffect ? ["did-not-happen", "happened"] : ["happened", "did-not-happen"];
+  const half = ownHalfInstallation(obligations);
+  const abandon = lightsout("resume", run, "abandon", ...(half ? ["--confirm", half.machine] : []));
+  const commands = [lightsout("show", run), ...answers.map((answer) => lightsout("resume", run, answer)), abandon];
   if (hadNoEffect) return { hands: `Fix the cause, then retry the step "${title}" with did-not-happen`, commands };
   const hands = `Check whether the step "${title}" took effect, then report the result with lightsout resume`;
   return { hands, manual: { code: "check-outcome", machine: key }, commands };

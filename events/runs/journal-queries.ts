@@ -167,3 +167,7 @@ export function countRestarts(entries: readonly Entry[]): number {
   }
   return restarts;
 }
+
+/** The mark of an installation that the run itself has begun. To stop such a run, an operator must confirm the machine's name. */
+export const ownHalfInstallation = (open: readonly Obligation[]): Obligation | undefined =>
+  open.find(({ kind, run }) => kind === "half-installed" && run === undefined);

@@ -2,7 +2,7 @@ import type { EventDefinition } from "../../catalogue/define-event.ts";
 import { runCancelRequested } from "../../catalogue/operator.ts";
 import { powerCycle } from "../../catalogue/power.ts";
 import { type Entry, isFinished, type Obligation, type RunStatus, readJournal } from "../../runs/journal.ts";
-import { lastAct, openObligations, unresolvedIntent } from "../../runs/journal-queries.ts";
+import { lastAct, openObligations, ownHalfInstallation, unresolvedIntent } from "../../runs/journal-queries.ts";
 import type { ActVerb } from "../../runs/permit.ts";
 import { createRuns } from "../../runs/runs.ts";
 import type { QuarantineCause } from "../../state/ledger.ts";
@@ -82,7 +82,7 @@ export async function refuseHalfInstalled(
   if (!cancels && definition.intends !== "off" && definition.type !== powerCycle.type) return;
   const holder = cancels ? await createRuns(runtime.store).get(run) : await runtime.claims.holder(key);
   const { entries } = holder ? await readJournal(runtime.store, holder.subject) : { entries: [] };
-  const half = openObligations(entries).find(({ kind, run: before }) => kind === "half-installed" && before === undefined);
+  const half = ownHalfInstallation(openObligations(entries));
   if (!holder || !half || isFinished(entries) || confirm === half.machine) return;
   const what = `${half.machine} is being reinstalled: ${holder.function} (run ${holder.run}) has not finished, and may have wiped its disk`;
   throw new RefusedError(`${what}. If you stop this now, the machine may stay half installed until you rebuild it`, {
