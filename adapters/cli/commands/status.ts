@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { SiteStatus } from "#adapters/operator/port.ts";
+import type { ReadinessGroup, SiteStatus } from "#adapters/operator/port.ts";
 import { humanDuration, listed, runText } from "#plain";
 import { useConfig } from "../config-choice.ts";
 import { type Line, table } from "../layout.ts";
@@ -36,6 +36,14 @@ const maxItems = 3;
 const counts = (all: Readonly<Record<string, number>>): string[] =>
   Object.entries(all).flatMap(([label, count]) => (count > 0 ? `${count} ${label}` : []));
 
+/** The API reports these machines as `blocked`, but a machine that is meant to be off cannot hang. */
+const isOff = ({ code }: ReadinessGroup): boolean => code === "asleep" || code === "off";
+
+function unprotectedCounts({ ask, blocked, observe, unknown }: SiteStatus["readiness"], groups: readonly ReadinessGroup[]): string[] {
+  const off = groups.filter(isOff).flatMap(({ machines }) => machines).length;
+  return counts({ "more with approval": ask, "only observed": observe, "off or asleep": off, blocked: blocked - off, unknown });
+}
+
 /** Each takes only one line, and a large site has several on any day. */
 const maxRepairs = 10;
 
@@ -64,7 +72,6 @@ function statusLines({
   unprotected,
 }: SiteStatus): Line[] {
   const { notServing, off, serving, total, unknown } = machines;
-  const { ask, observe, recover, ...others } = readiness;
   const { controllers, store, version } = lightsout;
   const open = problems.filter(({ severity }) => severity !== "news");
   const isShown = (reason?: string): boolean => open.slice(0, maxItems).some(({ what, why }) => what === reason || why === reason);
@@ -85,7 +92,7 @@ function statusLines({
     "",
     field("Serving", `${serving} of ${total}`, ...counts({ "not serving": notServing, "off or asleep": off, unknown })),
     ...(outForRepair.length > 0 ? [field("Repair", `${outForRepair.length} out for repair`)] : []),
-    field("Protected", `${recover} of ${total}`, ...counts({ "more with approval": ask, "only observed": observe, ...others })),
+    field("Protected", `${readiness.recover} of ${total}`, ...unprotectedCounts(readiness, unprotected)),
     field("Problems", store.ok ? `${open.length}` : `at least ${Math.max(open.length, 1)}`),
     field("Approvals", `${questions ?? "unknown"}`),
     field("Running", `${runs?.length ?? "unknown"}`),
@@ -105,7 +112,7 @@ function statusLines({
     ),
     ...section(
       "If a machine hung now",
-      unprotected,
+      unprotected.filter((group) => !isOff(group)),
       "lightsout machines",
       (group) => `${group.state.padEnd(8)}${listed(group.machines)} (${group.code})${unlessShown(group.reason)}`,
     ),
