@@ -132,20 +132,28 @@ function editedFiles(host: Host, { file, inputs }: SiteFiles): string[] {
   const folder = dirname(file);
   const since = installedAt(host);
   const original = readRecord(host)?.sha256;
+  const copyOf = (path: string): string => join(host.at(service.configFolder), relative(folder, path));
   const isEdited = (path: string): boolean => {
     const found = ifPossible(() => statSync(path));
     if (!found?.isFile() || found.mtimeMs <= since) return false;
-    return ![original, digestOf(join(host.at(service.configFolder), relative(folder, path)))].includes(digestOf(path));
+    return ![original, digestOf(copyOf(path))].includes(digestOf(path));
   };
   const paths = [...new Set(inputs)].filter((path) => isInside(folder, path)).flatMap(withContents);
-  return [...new Set(paths)].filter(isEdited);
+  // Files that were copied after the installation, such as a first function, are named only in the service's configuration.
+  const copiedLater = (ifPossible(() => readdirSync(host.at(service.configFolder))) ?? [])
+    .filter(isSiteFile)
+    .flatMap((name) => withContents(join(folder, name)))
+    .filter((path) => modifiedAt(path) > modifiedAt(copyOf(path)));
+  return [...new Set([...paths, ...copiedLater])].filter(isEdited);
 }
+
+const isSiteFile = (name: string): boolean => name !== "node_modules" && !name.startsWith(".");
 
 /** A file, or the files in a folder without its npm packages. */
 function withContents(path: string): string[] {
   const entries = ifPossible(() => readdirSync(path, { withFileTypes: true }));
   if (!entries) return [path];
   return entries
-    .filter(({ name }) => name !== "node_modules" && !name.startsWith("."))
+    .filter(({ name }) => isSiteFile(name))
     .flatMap((entry) => (entry.isDirectory() ? withContents(join(path, entry.name)) : join(path, entry.name)));
 }

@@ -167,6 +167,19 @@ describe.each(["this version", "0.8.0"])("a service that was installed by %s", (
     expect(await run("/site", "config check", { isReal })).toMatchObject({ exit: 0, text: expect.stringContaining(installed) });
   });
 
+  test.each(["machines.csv", "later/new.ts"])("an edit of %s, which was copied after the installation, gets a warning", async (name) => {
+    const { edit, run, write } = await installedHost({ by });
+    const isWarned = async () => (await run("/site", "reload")).text.includes(`Your edits of /site/${name} have no effect`);
+    edit(`/site/${name}`, "first");
+    expect(await isWarned()).toBe(false);
+    write(`/etc/lightsout/${name}`, "first");
+    expect(await isWarned()).toBe(false);
+    edit(`/site/${name}`, "second");
+    expect(await isWarned()).toBe(true);
+    edit(`/etc/lightsout/${name}`, "third");
+    expect(await isWarned()).toBe(false);
+  });
+
   test("a token and a backup reach the files of a stopped service, and leave the folder's as they are", async () => {
     const { read, run } = await installedHost({ by });
     expect((await run("/site", "token create kim --role admin", { isReal })).text).toContain(`Added kim (admin) to ${installed}`);
