@@ -8,6 +8,7 @@ import { loadCommands } from "./groups.ts";
 import { type CommandHelp, helpOf, setProgramHelp, usageFailure } from "./help.ts";
 import { type Line, layOut, pageOf, wrapped } from "./layout.ts";
 import { targetOf } from "./logins.ts";
+import { serviceWait } from "./service-wait.ts";
 import type { CliHooks, Shell } from "./shell.ts";
 import { processTerminal } from "./terminal.ts";
 import { jsonLines, localTimes, paint } from "./text.ts";
@@ -132,7 +133,8 @@ function createShell(hooks: CliHooks, program: Command, leave: (code: number) =>
       return globals().json === true;
     },
     get client() {
-      return createClient({ ...targetOf(hooks.env, shell.globals), ...(hooks.fetch && { fetch: hooks.fetch }) });
+      const target = targetOf(hooks.env, shell.globals);
+      return createClient({ ...target, waitForStart: serviceWait(shell, target.url), ...(hooks.fetch && { fetch: hooks.fetch }) });
     },
     get globals() {
       usesServer = true;
@@ -160,7 +162,7 @@ function fail(hooks: CliHooks, error: unknown, json: boolean): number {
   if (json) for (const line of jsonLines({ error: known })) hooks.out(line);
   else {
     // A configuration error has one line per problem. Values quoted in it contain no line breaks.
-    const [first = "", ...more] = known.code === "LO_CONFIG" ? known.message.split("\n") : [known.message];
+    const [first = "", ...more] = ["LO_CONFIG", "LO_RELOAD"].includes(known.code) ? known.message.split("\n") : [known.message];
     const lines = [
       `${paint("red", "lightsout:")} ${localTimes(first, undefined)}`,
       ...more,

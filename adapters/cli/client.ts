@@ -12,6 +12,12 @@ export interface Client {
   events(path: string, lastId: string, post?: { readonly body: unknown; readonly signal: AbortSignal }): AsyncIterable<ServerEvent>;
 }
 
+interface RequestParts {
+  readonly body?: unknown;
+  readonly headers?: Record<string, string>;
+  readonly signal?: AbortSignal;
+}
+
 const timeoutMs = 40_000;
 /** The server gives a plan more time, because it reads devices. */
 const planTimeoutMs = 220_000;
@@ -22,12 +28,14 @@ export const segment = (text: string): string => encodeURIComponent(text.toWellF
 /**
  * @param options.token the token, which is never printed
  * @param options.fingerprint the fingerprint of the server's key, if the server is trusted by that and not by a certificate authority
+ * @param options.waitForStart called after a refused connection, to which nothing was sent; returns whether to try again
  */
 export function createClient(options: {
   url: string;
   token?: string | undefined;
   fingerprint?: string | undefined;
   fetch?: typeof fetch;
+  waitForStart?: (() => Promise<boolean>) | undefined;
 }): Client {
   const base = checkUrl(options.url);
   const auth = options.token === undefined ? {} : { authorization: `Bearer ${checkToken(options.token)}` };
@@ -40,7 +48,7 @@ export function createClient(options: {
     pinned ??= import("#adapters/http/pinned.ts").then(({ createPinnedFetch }) => createPinnedFetch(fingerprint));
     return pinned;
   };
-  const send = async (method: string, path: string, init: { body?: unknown; headers?: Record<string, string>; signal?: AbortSignal }) => {
+  const send = async (method: string, path: string, init: RequestParts): Promise<Response> => {
     const content = init.body === undefined ? {} : { "content-type": "application/json" };
     try {
       const request = await fetchToUse();
@@ -54,6 +62,7 @@ export function createClient(options: {
       if (!reply.ok) throw refusal(reply.status, await reply.text(), base);
       return reply;
     } catch (error) {
+      if (causeOf(error)?.code === "ECONNREFUSED" && (await options.waitForStart?.())) return send(method, path, init);
       throw error instanceof Failure ? error : unreachable(base, error, method);
     }
   };
@@ -179,9 +188,12 @@ const neverSent: readonly (readonly [RegExp, (base: string) => string, string])[
   ],
 ];
 
+const causeOf = (error: unknown): NodeJS.ErrnoException | undefined =>
+  error instanceof Error ? (error.cause as NodeJS.ErrnoException | undefined) : undefined;
+
 /** Explains why there was no response, from the error that `fetch` threw. */
 export function unreachable(base: string, error: unknown, method: string): Failure {
-  const beneath = error instanceof Error ? (error.cause as NodeJS.ErrnoException | undefined) : undefined;
+  const beneath = causeOf(error);
   if (beneath?.code === "LO_HTTP_PIN") {
     return new Failure("unreachable", `The key of ${base} has changed: ${beneath.message}. Nothing was sent`, {
       hint: "The server was reinstalled, or someone is intercepting the connection. Compare the key with the one that the server prints at startup, then run: lightsout login",

@@ -20,6 +20,8 @@ export interface CliHooks {
   serve(options: { readonly config: string; readonly accept?: string; readonly logLevel?: LogLevel }): Promise<void>;
   /** Decides which configuration and store a command uses. `undefined` means the named file, or else `lightsout.yaml`. */
   chooseConfig?(request: ConfigRequest): Promise<ConfigChoice | undefined>;
+  /** The process id of this host's service, if the service has only just been started. */
+  startingService?(): Promise<number | undefined>;
   /** The JSON Schema of `lightsout.yaml`. */
   schema(): Promise<object>;
   /** Runs the demonstration and returns the exit code. */

@@ -6,6 +6,7 @@ import { loadConfig } from "#config/load.ts";
 import { startServing } from "#config/serve/live-reload.ts";
 import { createReloadQueue } from "#config/serve/reload-queue.ts";
 import { watchConfig } from "#config/serve/watch-config.ts";
+import { LightsoutError } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
@@ -56,6 +57,13 @@ test("requests during a reload share the next one, also if the first fails", asy
 test("on NATS, the command says that other instances were not reloaded", async () => {
   const { run } = await createRig();
   expect((await run("reload")).out).toContain("If you run other instances, reload each");
+});
+
+test("a refused reload prints each problem on its own line", async () => {
+  const problems = "lightsout.yaml has 2 problems:\n  timezon is not a known key\n  trusd is not a known key";
+  const reload = () => Promise.reject(new LightsoutError("LO_CONFIG", problems));
+  const { run } = await createRig({ real: { ...createFakeOperator(), reload } });
+  expect((await run("reload")).err).toContain(problems);
 });
 
 test("a reload that hangs is not reported as done or as failed", async () => {

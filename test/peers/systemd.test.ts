@@ -132,6 +132,8 @@ step backup lightsout store backup home.backup
 rm /var/lib/lightsout/lightsout.db*
 step restore lightsout store restore home.backup
 step restart lightsout service install
+systemctl restart lightsout
+step early lightsout machines
 echo 'grace: never' >> lightsout.yaml && touch STOP
 step status runuser -u sam lightsout status
 step link lightsout login --browser --as sam
@@ -159,6 +161,7 @@ find /etc /var/lib -maxdepth 4 -name 'lightsout*' > /out/left`,
     restore: expect.stringMatching(/into \/var\/lib\/lightsout\/lightsout.db.*exit 0/s),
     restart: expect.stringContaining("The service is running"),
     status: expect.stringMatching(/site\/lightsout.yaml have no effect.*site\/STOP has no effect.*exit 0/s),
+    early: expect.stringMatching(/desk-01.*exit 0/s),
     link: expect.stringContaining("exit 0"),
     denied: expect.stringMatching(/have no effect.*sudo lightsout token create kim --role viewer.*exit 1/s),
     bundle: expect.stringContaining("/etc/lightsout/functions has hello"),

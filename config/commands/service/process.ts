@@ -24,6 +24,15 @@ export function readState(host: Host): ServiceState {
   };
 }
 
+/** How long a command waits for a start. This is less than the timeout of its request. */
+const usualStartMs = 30_000;
+
+/** The id of the service's process, if that process is so new that it may not listen yet. */
+export function startingProcess(host: Host): number | undefined {
+  const main = ifPossible(() => readState(host).process);
+  return main && host.clock.now() - main.since < usualStartMs ? main.pid : undefined;
+}
+
 const startWithinMs = 120_000;
 const pollMs = 250;
 /** Lightsout opens its ports one after another, and exits if one is taken. */
