@@ -110,6 +110,13 @@ const meantOptions: readonly (readonly [RegExp, string])[] = [
   [/^--version=/, "--to"],
 ];
 
+/** Commands that people expect, for tasks that are done in another way. */
+const manualTasks: readonly (readonly [RegExp, string])[] = [
+  [/^token (revoke|remove|delete|rm)$/, "Delete the token from http.tokens in the configuration, and check with: lightsout token list"],
+  [/^service (start|stop|restart|status)$/, "Use systemctl, as in: sudo systemctl status lightsout"],
+  [/^service (uninstall|remove)$/, 'Follow "Remove Lightsout" in docs/getting-started/install.md, so that no machine stays asleep'],
+];
+
 const pathOf = (command: Command): string => (command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name());
 
 function suggestionFor(command: Command, kind: string, word: string): string | undefined {
@@ -125,6 +132,9 @@ function suggestionFor(command: Command, kind: string, word: string): string | u
 
 /** Adds what the user has probably meant to an error of Commander, which has the unknown word only in its message. */
 export function usageFailure(command: Command, error: CommanderError): Failure {
+  const typed = (command.parent?.parent ?? command.parent ?? command).args.slice(0, 2).join(" ");
+  const [, steps] = manualTasks.find(([pattern]) => pattern.test(typed)) ?? [];
+  if (steps) return new Failure("usage", `unknown command '${typed}'`, { hint: steps });
   const message = error.code === "commander.help" ? "no command was given" : error.message.replace(/^error: /, "");
   const [said, kind, word = ""] = /^unknown (command|option) '([^']*)'/.exec(message) ?? [];
   const suggestion = kind && suggestionFor(command, kind, word);

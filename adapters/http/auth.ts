@@ -86,8 +86,10 @@ export function createAuthenticator(
 export function requireRole(who: Caller, needed: Role, what: string): void {
   if (hasRole(who.role, needed)) return;
   const token = `Use a token whose role in http.tokens is ${needed}${needed === "admin" ? "" : " or higher"}`;
-  const user = "Run the command as root or as the user that runs Lightsout, or create a token: lightsout token";
-  const asker = (who.uid ?? who.session) === undefined ? `the token ${who.name}` : who.name;
+  const user = "Run the command with sudo, or create a token: sudo lightsout token create <name> --role admin";
+  const named = who.session === undefined ? `the token ${who.name}` : who.name;
+  // The service's sandbox maps all other users to one id, which would only confuse.
+  const asker = who.uid === undefined ? named : "without a token, every user except root and Lightsout's own";
   throw new ProblemError(
     403,
     "LO_HTTP_FORBIDDEN",

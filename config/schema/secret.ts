@@ -59,7 +59,7 @@ function fromEnvironment(name: string, env: Environment): string | Referenced {
   if (value !== undefined) return value;
   return {
     message: `The environment variable ${name} is not set`,
-    fix: `Set ${name} where you start Lightsout, or refer to a file: \${file:path}`,
+    fix: `Set ${name} before you start Lightsout (for the service: in secrets.env, then restart), or refer to a file: \${file:path}`,
   };
 }
 

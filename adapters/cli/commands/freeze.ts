@@ -18,7 +18,8 @@ type Answer = Accepted & { readonly frozen: Frozen | null; readonly before?: Fro
 function suggestStopFile(error: unknown): never {
   if (!(error instanceof Failure)) throw error;
   const { code, exit, hint, message } = error;
-  const file = "To freeze Lightsout without the API, run `touch STOP` in the folder of lightsout.yaml on its host";
+  const file =
+    "To freeze Lightsout without the API, run `touch STOP` on its host: in /var/lib/lightsout for the service or a container, otherwise next to lightsout.yaml";
   throw new Failure(exit, message, { code, hint: hint === undefined ? file : `${hint}. ${file}` });
 }
 

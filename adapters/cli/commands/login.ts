@@ -201,7 +201,9 @@ async function authenticate(
     return { token: given, who: await as(given).get<Whoami>("/v1/whoami") };
   } catch (error) {
     const asks = error instanceof Failure && error.exit === "unauthorised" && given === undefined;
-    if (!asks || !shell.terminal || shell.json) throw error;
+    if (!asks) throw error;
+    const hint = "Add --token-file <file>, or --token-file - to read the token from standard input";
+    if (!shell.terminal || shell.json) throw new Failure(error.exit, error.message, { code: error.code, hint });
   }
   const token = (await shell.terminal.askSecret("Token: ")).trim();
   return { token, who: await as(token).get<Whoami>("/v1/whoami") };

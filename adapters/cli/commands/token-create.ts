@@ -90,5 +90,6 @@ async function logInOwner({ hooks: { env } }: Shell, { local, site }: AddedToken
   const before = sites[name];
   if (before && (before.token !== undefined || before.url !== local.url)) return `You already have a login named ${name}`;
   await writeLogins(env, { current: current ?? name, sites: { ...sites, [name]: { ...local, token } } });
+  if (env.SUDO_USER && env.SUDO_USER !== "root") return "Your commands without sudo have no token yet";
   return targetOf(env, {}).token === token ? undefined : "Your commands use another login";
 }

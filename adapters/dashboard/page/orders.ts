@@ -256,7 +256,7 @@ export const coldStart = order(
 export const freeze = order(
   "Freeze everything",
   "Lightsout changes nothing until you unfreeze it. Runs pause, and machines keep running. " +
-    "If this does not work, create a file named STOP next to lightsout.yaml.",
+    "If this does not work, create a file named STOP: in /var/lib/lightsout for the service or a container, otherwise next to lightsout.yaml.",
   [mustSayWhy],
   at("POST", "v1/freeze"),
 );

@@ -44,6 +44,6 @@ test.skipIf(own !== 0)("without tokens another user of the host may only read", 
   expect((await asked(65_534, "GET", "/v1/machines")).status).toBe(200);
   const { status, text } = await asked(65_534, "POST", "/v1/freeze");
   expect(status).toBe(403);
-  expect(text).toContain("needs the role operator; user 65534 of this host is a viewer");
-  expect(text).toContain("create a token: lightsout token");
+  expect(text).toContain("needs the role operator; without a token, every user except root and Lightsout's own is a viewer");
+  expect(text).toContain("with sudo, or create a token: sudo lightsout token create");
 });

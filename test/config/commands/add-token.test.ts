@@ -10,6 +10,7 @@ import { checkFile } from "#config/commands/check/check.ts";
 import { checkServer } from "#config/commands/doctor/server.ts";
 import { loadConfig } from "#config/load.ts";
 import { warningsOf } from "#config/serve/start.ts";
+import { createRig as createCliRig } from "#test/adapters/cli/rig.ts";
 import { createRig } from "#test/adapters/http/rig.ts";
 import { shellBlocks } from "#test/docs/pages.ts";
 
@@ -33,6 +34,20 @@ function createSite(text = "site: home\n") {
   const create = (line = documented("Create a token")) => run(`${line} --config ${file}`);
   return { env, file, load, run, create, text: () => readFileSync(file, "utf8") };
 }
+
+test("under sudo, the owner is told to log in as their own user", async () => {
+  const { create, env, run } = createSite();
+  Object.assign(env, { SUDO_USER: "sam" });
+  const { out } = await create();
+  expect(out).not.toContain("Your commands now use it");
+  expect(out).toContain("without sudo have no token yet. Log in with your admin token: lightsout login http");
+  expect(await run("token list")).toMatchObject({ exit: 0 });
+});
+
+test("login without a terminal says how to give the token", async () => {
+  const { served, run } = await createCliRig({ app: { tokens: [{ name: "kim", role: "viewer", sha256: tokenDigest("kim") }] } });
+  expect(await run("login", served.url)).toMatchObject({ exit: 4, err: expect.stringContaining("--token-file") });
+});
 
 test("one command gives a colleague read access, and the owner stays an admin", async () => {
   const { create, run, text } = createSite();
