@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { adviceForParked } from "#events/attention/machine-runs.ts";
+import { commandText } from "#events/problems/command.ts";
 
 const half = { kind: "half-installed", machine: "w-1" };
 
@@ -8,5 +9,5 @@ test.for([
   ["has inherited one", [{ ...half, run: "r0" }], "lightsout resume r1 abandon"],
   ["installs nothing", [], "lightsout resume r1 abandon"],
 ])("a parked run that %s offers the command that abandons it", ([, obligations, text]) => {
-  expect(adviceForParked({ key: "w-1", run: "r1", step: "power on", obligations }).commands.at(-1)).toMatchObject({ text });
+  expect(commandText(adviceForParked({ key: "w-1", run: "r1", step: "power on", obligations }).commands.at(-1))).toBe(text);
 });
