@@ -8,6 +8,8 @@ export type ActCode =
   | "not-cordoned"
   /** Nothing was sent, because pods started on the machine after the drain. */
   | "new-pods"
+  /** Nothing was sent, because a guard objects and the run has other work to do before it waits. */
+  | "postponed"
   /** Nothing was sent, because a taint would evict pods without approval. */
   | "evicts-more"
   /** Nothing was sent, because the evidence for an early power-off no longer holds. */

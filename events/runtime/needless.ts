@@ -39,6 +39,11 @@ export interface BuiltinAct extends Act {
    * made, and the action is skipped with the code `not-needed`. An action that the guards allow is not affected.
    */
   readonly whyNotAsk?: (signal: AbortSignal) => Promise<string | null>;
+  /**
+   * Whether to skip the action with the code `postponed`, instead of waiting for this guard. It is called before a guard's approval
+   * request, and when a guard has delayed the action for a minute.
+   */
+  readonly postponesFor?: (guard: string) => Promise<boolean>;
 }
 
 /** The steps as built-in code sees them. */

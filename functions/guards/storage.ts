@@ -7,9 +7,9 @@ import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, wait } from "../s
 
 /**
  * With replicated storage, allows one machine to be taken down at a time, and only while the storage is healthy, because a second machine
- * could have the last replica. A run reserves the only slot before it checks the storage, and keeps it until it ends. Recoveries, an
- * operator's power-off and `--hard` do not wait. If another machine with storage goes down during a run and the storage is unhealthy,
- * continuing needs approval.
+ * could have the last replica. A run reserves the only slot before it checks the storage, and keeps it until it ends, except while it
+ * waits for Jobs. Recoveries, an operator's power-off and `--hard` do not wait. If another machine with storage goes down during a run and
+ * the storage is unhealthy, continuing needs approval.
  */
 export function storageGuard(options: {
   storage: Storage;

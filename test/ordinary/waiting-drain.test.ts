@@ -82,3 +82,53 @@ test.for(["fixed", "overridden"])("pinned pods restart for the wait if a budget 
     expect([await nextQuestion(rig), apps.down(), apps.stops.zigbee, box.writes.at(-1)?.verb]).toEqual([undefined, [], 2, "power-on"]);
   }),
 );
+
+test.for(["fixed", "approved"])("Ceph and pinned pods run while a storage gate waits until it is %s", (end) =>
+  withSite({ storage: "rook", postgres: "local" }, async (rig) => {
+    const { apps, box, world } = rig;
+    let sessions = ["an iSCSI session"];
+    Object.assign(world.storage, { hasGates: true, held: async () => sessions });
+    apps.add(pinned(withVolume("zigbee", "cp-01")));
+    await rig.clock.sleep(2 * tickMs);
+    await rig.type("lightsout power off cp-01");
+    await rig.type(`lightsout approve ${(await nextQuestion(rig)).run} --yes`);
+    const { reason, run } = await nextQuestion(rig);
+    expect([reason, apps.down()]).toEqual([expect.stringContaining("iSCSI"), []]);
+    if (end === "fixed") sessions = [];
+    else await rig.type(`lightsout approve ${run} --yes`);
+    await rig.clock.sleep(minutes);
+    expect([await nextQuestion(rig), box.power()]).toEqual([undefined, "off"]);
+    expect(box.pods.filter(({ namespace }) => namespace === "rook-ceph")).toEqual([]);
+  }),
+);
+
+/** Upgrades cp-01 on a site without BMCs. Another machine dies after the drain, while the installer runs. */
+function withLateDeath(dead: string, play: (rig: OrdinaryRig) => Promise<void>) {
+  const site = { machines: [...machines, "w-01"], target: "cp-01", bootMs: minutes, machineKeys: () => ({ bmc: undefined }) };
+  return withRig({ ...site, skipsDrill: true, apps: { storage: "rook", resyncMs: minutes } }, async (rig) => {
+    rig.box.system.faults.installMs = 2 * minutes;
+    await rig.type("lightsout upgrade cp-01 --to v1.13.10");
+    while (rig.box.did.upgrade === 0) await rig.clock.sleep(tickMs);
+    rig.world.machine(dead).feed(false);
+    await rig.clock.sleep(6 * minutes);
+    await play(rig);
+  });
+}
+
+test("a drained machine runs Ceph again while a guard waits for another storage machine, also across a restart of Lightsout", () =>
+  withLateDeath("cp-02", async ({ apps, box, clock, lightsout, startInstance, world }) => {
+    expect([apps.down(), box.did.reboot]).toEqual([["rook-ceph-osd-cp-02", "rook-ceph-mon-cp-02"], 0]);
+    lightsout.kill();
+    const second = await startInstance("second");
+    world.machine("cp-02").host.whenMainsReturn = "on";
+    world.machine("cp-02").feed(true);
+    await clock.sleep(12 * minutes);
+    second.kill();
+    expect([box.system.running.version, box.did.upgrade, box.did.reboot]).toEqual(["v1.13.10", 1, 1]);
+    expect([apps.down(), world.violations()]).toEqual([[], []]);
+  }));
+
+test("the death of a machine without storage does not delay a drained storage machine", () =>
+  withLateDeath("w-01", async ({ apps, box }) => {
+    expect([box.system.running.version, apps.down(), apps.stops["rook-ceph-osd-cp-01"]]).toEqual(["v1.13.10", [], 1]);
+  }));

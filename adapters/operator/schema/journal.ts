@@ -10,6 +10,7 @@ const actCode = z
     "restarted",
     "not-cordoned",
     "new-pods",
+    "postponed",
     "evicts-more",
     "evidence-gone",
     "bmc-responds",

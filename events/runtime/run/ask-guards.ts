@@ -25,6 +25,8 @@ import { isOutage, pauseOf, probeOnce } from "./waits.ts";
 
 /** How soon a held-back act asks the guards again if nothing wakes it. The interval grows with the wait. */
 const recheckMs = 15_000;
+/** A shorter delay, such as an election in etcd, is not worth postponing an act for. */
+const shortWaitMs = 60_000;
 /** How long an operator has to answer a guard's approval request. */
 const askMs = 24 * 3_600_000;
 
@@ -118,6 +120,13 @@ export async function judge(
   if (held.says !== "wait") await journal.append({ is: "judged", step, verdicts });
   const end = await endByVerdict(context, intent, held);
   if (end) throw end;
+  const before = journal.entries.findLastIndex((entry) => entry.is !== "waiting" || entry.step !== step);
+  const waitsSince = journal.entries[before + 1]?.at ?? runtime.clock.now();
+  const isLongWait = held.says === "ask" || (held.code !== "unchecked" && runtime.clock.now() - waitsSince >= shortWaitMs);
+  if (isLongWait && observed.is === "not-done" && (await act.postponesFor?.(held.guard).catch(() => false))) {
+    await recordSkip(context, step, { code: "postponed", seen: `nothing was sent yet: ${reason}` });
+    return undefined;
+  }
   if (held.says === "ask") {
     if (await skipInsteadOfAsking(context, step, act.whyNotAsk)) return undefined;
     const plan = {
@@ -142,8 +151,7 @@ export async function judge(
   const last = journal.entries.at(-1);
   if (last?.is !== "waiting" || last.guard !== guard || last.reason !== reason)
     await journal.append({ is: "waiting", step, reason, guard, paused: true, ...(held.outage && { outage: true }) });
-  const before = journal.entries.findLastIndex((entry) => entry.is !== "waiting" || entry.step !== step);
-  const pause = pauseOf(context, journal.entries[before + 1]?.at ?? runtime.clock.now(), recheckMs);
+  const pause = pauseOf(context, waitsSince, recheckMs);
   context.show({ status: "waiting", reason, guard, behind, step, nextWake: runtime.clock.now() + pause });
   await control.wait(pause);
   return undefined;
@@ -166,10 +174,14 @@ export async function endByVerdict({ journal, runtime, spec }: RunContext, inten
 async function skipInsteadOfAsking(context: RunContext, step: string, whyNotAsk: BuiltinAct["whyNotAsk"]): Promise<boolean> {
   const looked = whyNotAsk && (await probeOnce(context, whyNotAsk, defaultLimitMs(context.spec, recheckMs), { isPartOfWait: true }));
   if (!looked || !("found" in looked) || looked.found === null) return false;
+  await recordSkip(context, step, { code: "not-needed", seen: looked.found });
+  return true;
+}
+
+async function recordSkip(context: RunContext, step: string, { code, seen }: Required<Pick<Observation, "code" | "seen">>): Promise<void> {
   const attempt = outcomesOf(context.journal.entries, step).length + 1;
   const position = await positionWithRetry(context);
-  await context.journal.append({ is: "outcome", step, attempt, result: "already", seen: looked.found, code: "not-needed", position });
-  return true;
+  await context.journal.append({ is: "outcome", step, attempt, result: "already", seen, code, position });
 }
 
 /** The approval request for one action. It names the function only if that says more than the action. */

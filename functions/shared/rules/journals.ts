@@ -36,7 +36,21 @@ export const lastFinding = (journal: readonly Entry[]) =>
   journal.findLast((entry): entry is Extract<Entry, { is: "done" }> => entry.is === "done" && entry.step.startsWith(nothingAnswers));
 
 /** Whether an act was not sent, because its machine must be drained first. */
-export const needsDrain = (code: ActCode | undefined): boolean => code === "not-cordoned" || code === "new-pods";
+export const needsDrain = (code: ActCode | undefined): boolean => code === "not-cordoned" || code === "new-pods" || code === "postponed";
+
+/** The pinned workloads that a run's last drain has stopped, and the verbs that the run has sent since. */
+export interface LastDrain {
+  readonly stopped: readonly string[];
+  readonly verbsSince: readonly string[];
+}
+
+export function lastDrainIn(entries: readonly Entry[]): LastDrain {
+  const at = entries.findLastIndex((entry) => entry.is === "done" && (entry.step === "drain" || entry.step.endsWith(": drain")));
+  const drain = entries[at];
+  const stopped = drain?.is === "done" && isObject(drain.result) && Reflect.get(drain.result, "stopped");
+  const verbsSince = entries.slice(at + 1).flatMap((entry) => (entry.is === "intent" ? entry.verb : []));
+  return { stopped: Array.isArray(stopped) ? stopped : [], verbsSince };
+}
 
 /** The actions that switch a machine off and on. */
 export const powerOffStep = "power off";

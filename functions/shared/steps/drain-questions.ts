@@ -1,7 +1,7 @@
 import type { BudgetRefusal, PodPreview } from "#adapters/cluster/port.ts";
 import { DeniedError, isDecidedByPerson, type Json, listed, type Needless, neverNeedless, resolvedIf, type Step } from "#events";
 import type { PublicPorts } from "../define/define.ts";
-import { type PodsLeft } from "../rules/journals.ts";
+import type { PodsLeft } from "../rules/journals.ts";
 import { approveUnder, type PremiseOption } from "./premise.ts";
 
 /** A `DrainReport` in the journal. `pods` names the pods that remain, and `left` has the same pods, each with the reason. */
@@ -12,6 +12,8 @@ export type Drained = PodsLeft & {
   readonly budgets?: readonly BudgetRefusal[];
   readonly postponed?: readonly string[];
   readonly down?: readonly string[];
+  /** Like `down`, but also set if no pod remains. */
+  readonly stopped?: readonly string[];
 };
 
 /** The pods about which an operator has decided during a drain. `askAboutDrain` adds to them. */

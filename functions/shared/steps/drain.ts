@@ -1,6 +1,18 @@
 import { type DrainApprovals, holdsDrain, stableWorkload, workloadOf } from "#adapters/cluster/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
-import { BusyError, DeviceError, type Duration, drainStep, explain, listed, RefusedError, type Step, TerminalError } from "#events";
+import {
+  BusyError,
+  DeviceError,
+  type Duration,
+  drainStep,
+  explain,
+  isObject,
+  type Json,
+  listed,
+  RefusedError,
+  type Step,
+  TerminalError,
+} from "#events";
 import type { Ports, PublicPorts } from "../define/define.ts";
 import { approvedWorkloads } from "../probes/rollout-workloads.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
@@ -87,14 +99,24 @@ const detachMs = 60_000;
  */
 const mostFutileDrains = 5;
 
+interface DrainOptions extends PremiseOption {
+  /** The pods that an operator has already agreed to stop. Their disruption budgets still need approval. */
+  readonly agreed?: readonly string[];
+}
+
 /**
  * Drains a cordoned machine. An operator is asked about PodDisruptionBudgets that block evictions, and separately about pods that cannot be
  * moved. Pods that can run only on this machine keep running during that wait, and a further drain evicts them. An approval request is
  * withdrawn when its cause has ended or a pod can be evicted, and the machine is then drained again. While a request is open, evictions are
  * only dry runs, so that the guards check every real eviction. Returns the pods that remain, each with the reason.
  */
-export async function drain(machine: string, step: Step, ports: Serving, { premise }: PremiseOption = {}): Promise<readonly string[]> {
-  const answers: Answers = { budgets: new Set(), pods: new Set(), postponed: new Set() };
+export async function drain(
+  machine: string,
+  step: Step,
+  ports: Serving,
+  { agreed, premise }: DrainOptions = {},
+): Promise<readonly string[]> {
+  const answers: Answers = { budgets: new Set(), pods: new Set(agreed), postponed: new Set() };
   const readApprovals = async (): Promise<DrainApprovals> => ({
     workloads: await approvedWorkloads(machine, step.self.run, ports),
     pods: [...answers.pods],
@@ -115,6 +137,13 @@ export async function drain(machine: string, step: Step, ports: Serving, { premi
     const isAgreed = await orBackInService(machine, step, ports, () => askAboutDrain(holdUp, roundStep, ports));
     if (isAgreed && !report.postponed && !down) return report.left;
   }
+}
+
+/** Drains a machine whose pinned pods were restarted for a wait. The operator is not asked about the same pods again. */
+export async function drainAfterWait(machine: string, step: Step, ports: Serving, { premise }: PremiseOption): Promise<void> {
+  const podsOf = (plan: Json): string[] => (isObject(plan) && "left" in plan ? ((Reflect.get(plan, "stops") ?? []) as string[]) : []);
+  const agreed = await step.read("List the pods that may be stopped", () => (step.approved?.() ?? []).flatMap(podsOf));
+  await drain(machine, step, ports, { agreed, premise });
 }
 
 interface Round {
@@ -145,16 +174,17 @@ function evict(machine: string, { deadlineMs, readApprovals, timeout }: Round, s
       ...(budgets && { budgets }),
       ...(postponed && { postponed }),
       ...(down && left.length > 0 && { down }),
+      ...(down && { stopped: down }),
     };
   };
   return step.run(drainStep, work, { timeout, attempts: 2, guarded: true, planned: { left: [], irreplaceable: [], evicted: 0 } });
 }
 
 /**
- * Starts the pinned pods again that a drain has evicted before it got stuck, and returns whether they are back. The Node is uncordoned only
+ * Starts the pinned pods again that a drain has evicted before a long wait, and returns whether they are back. The Node is uncordoned only
  * until they are scheduled, because CloudNativePG and Longhorn release their budgets only on a cordoned Node.
  */
-async function restartPinnedPods(
+export async function restartPinnedPods(
   machine: string,
   workloads: readonly string[],
   step: Step,

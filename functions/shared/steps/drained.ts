@@ -2,6 +2,7 @@ import { holdsDrain, type NodeView, type PodView, podName } from "#adapters/clus
 import {
   type Act,
   type ActOutcome,
+  type BuiltinAct,
   DeviceError,
   GateClosedError,
   isObject,
@@ -15,10 +16,12 @@ import type { Ports } from "../define/define.ts";
 import { takesDown } from "../rules/acts.ts";
 import { needsDrain } from "../rules/journals.ts";
 import { detachedOrAgreed } from "./detached.ts";
-import { cordonAndDrain } from "./drain.ts";
+import { cordonAndDrain, drainAfterWait } from "./drain.ts";
 import { actUnder, type PremiseOption } from "./premise.ts";
 import { nodeIfReachable } from "./restarted.ts";
+import { cordon } from "./service.ts";
 import { prefixed } from "./steps.ts";
+import { removeOwnCordon } from "./uncordon.ts";
 
 /** How many times one action cordons and drains its machine again before it gives up. */
 const mostDrains = 2;
@@ -43,7 +46,8 @@ export async function actWhenDrained(
     const counts = (pod: PodView) => !(pod.irreplaceable === "pet" && takesDown(act)) && (!isAgain || cannotReturn(pod));
     return whileDrained(act, async (signal) => (await podsSinceDrain(machine, step, ports, signal)).some(counts), ports);
   };
-  let outcome = await actUnder(premise, step, name, checked(false), options);
+  const first: BuiltinAct = { ...checked(false), postponesFor: (guard) => shouldWaitInService(guard, act, step, ports) };
+  let outcome = await actUnder(premise, step, name, first, options);
   for (let drains = 1; needsDrain(outcome.code); drains += 1) {
     if (drains > mostDrains) {
       const what = outcome.code === "not-cordoned" ? "uncordons its Node" : "starts pods on it";
@@ -52,7 +56,7 @@ export async function actWhenDrained(
       });
     }
     const retryStep = prefixed(step, `${name}, try ${drains + 1}: `);
-    await cordonAndDrain(machine, retryStep, ports, { premise });
+    await (outcome.code === "postponed" ? waitInServiceAndDrain : cordonAndDrain)(machine, retryStep, ports, { premise });
     await detachedOrAgreed(machine, retryStep, ports, { premise });
     outcome = await actUnder(premise, retryStep, name, checked(true), options);
     // The runbook counts the time without power from the first attempt, so a later attempt must wait for that time here.
@@ -60,6 +64,25 @@ export async function actWhenDrained(
       await retryStep.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
   }
   return outcome;
+}
+
+/** These guards can object for hours, and hold back a cordon too. A hold or a freeze is not listed, because it forbids any change. */
+const guardsOfCordons = ["storage", "quorum"];
+
+/** Whether the drain has stopped pinned pods, such as Ceph's daemons, and the machine can run them again while this guard objects. */
+async function shouldWaitInService(guard: string, { machine, verb }: Act, { self }: Step, { history }: Ports): Promise<boolean> {
+  // An inherited cordon may keep pods off a broken machine.
+  if (!guardsOfCordons.includes(guard) || self.marks.includes("cordon")) return false;
+  const { stopped, verbsSince } = await history.lastDrain(machine, self.run);
+  // An upgrade changes nothing in the running system until the reboot.
+  return stopped.length > 0 && verbsSince.every((sent) => sent === "upgrade" && verb === "os-reboot");
+}
+
+/** The guard that has objected to the action holds back the new cordon, so the Node takes pods until that guard allows it. */
+async function waitInServiceAndDrain(machine: string, step: Step, ports: Ports, options: PremiseOption): Promise<void> {
+  await removeOwnCordon(machine, prefixed(step, "for the guard: "), ports);
+  await cordon(machine, step, ports, options);
+  await drainAfterWait(machine, step, ports, options);
 }
 
 /**

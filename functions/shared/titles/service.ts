@@ -69,6 +69,9 @@ export const serviceTitles: TitleTable = {
   },
   variants: {
     "drain {number}: {step}": "$2 (attempt $1)",
+    "{text}, for the wait: {step}": "$2 (before the approval request)",
+    "{text}, after the wait: {step}": "$2 (after the approval request)",
+    "for the guard: {step}": "$1 (while a guard objects)",
     "for the wait: {step}": "$1 (before the approval request)",
     "unverified change: {step}": "$1 (for the unfinished change)",
     "after the uncordon: {step}": "$1 (after the uncordon)",

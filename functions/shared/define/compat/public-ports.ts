@@ -62,5 +62,5 @@ export interface ExtendedPorts {
   readonly history: Optional<History, "evidence" | "unfinishedUpgrades" | "lastBuild" | "lastVersion" | "repeatOffenders"
     | "lastHost" | "lastConfigChange" | "coldBootMs" | "eventAgo" | "lastApiOutage" | "silence" | "noteFirmware" | "outOfReach"
     | "apiOutageDuringLoss" | "isInBlackout" | "life" | "noteLife" | "noteTalosRuns" | "moment" | "mono" | "unverifiedChange"
-    | "foundTalosSilent">;
+    | "foundTalosSilent" | "lastDrain">;
 }
