@@ -130,9 +130,11 @@ describe("lists of runbooks", () => {
     "adapters/cli/rollout.ts": ["rollout config-rollout firmware-rollout"],
     "adapters/dashboard/page/parts/lines.ts": ["sleep wake power-off"],
     "adapters/http/nightwatch.ts": ["wake sleep csr-approver drift-repair"],
-    // The core cannot import traits.
+    // The core and the adapters cannot import traits.
+    "adapters/notify/recoveries.ts": ["nodeLost controlPlaneLost"],
     "events/attention/machine-runs.ts": ["controlPlaneLost hypervisorLost"],
     "events/observed/gpus.ts": ["gpuRepairDue gpuRepairRequested rebootLabelled"],
+    "events/runtime/run/check-plan.ts": ["hypervisorLost quorumLost recoveriesRequested"],
     "events/runtime/worker/loop-limits.ts": ["recoveriesRequested batteryOffRequested batteryBackRequested"],
   };
 
