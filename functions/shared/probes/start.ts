@@ -1,6 +1,6 @@
 import { ifAnswered, raceAbort, withTimeout } from "#events";
 import type { Ports, PublicPorts } from "../define/define.ts";
-import { type NotedBoot } from "../rules/journals.ts";
+import type { NotedBoot } from "../rules/journals.ts";
 import { whatAnswersOn } from "./mains.ts";
 
 // Readings that can show that a machine has started since an earlier reading. Any source may be missing or unresponsive, and then only that

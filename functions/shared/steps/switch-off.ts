@@ -39,7 +39,7 @@ export const shutdownTime: Duration = "1m";
  * afterwards.
  *
  * `since` is checked again immediately before a running machine is powered off. If the machine was restarted in the meantime, it is left
- * on, and the outcome says who restarted it
+ * on, and the outcome says who restarted it.
  */
 export async function switchOff(
   machine: string,
