@@ -20,7 +20,7 @@ import {
 export default defineRunbook(
   {
     id: "bootstrap",
-    revision: 6,
+    revision: 7,
     on: bootstrapRequested,
     traits: { operation: "a cluster bootstrap", startsRuns: true, preview: previewBootstrap },
     timeout: "3d",

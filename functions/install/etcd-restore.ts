@@ -13,7 +13,7 @@ import { planRestore, questionOf, type RestorePlan, requireDeadCluster } from ".
 export default defineRunbook(
   {
     id: "etcd-restore",
-    revision: 6,
+    revision: 7,
     ifInterrupted: {
       after: [],
       async finish({ event, ports, step }) {

@@ -1,6 +1,6 @@
 // Names of steps that runbooks and the dashboard look for in journals. Stored runs have them, so they never change.
 // The names that the runtime and the CLI read are in events/runs/step-names.ts.
-import { type ActCode, codeOfAct, type Entry, isObject } from "#events";
+import { type ActCode, codeOfAct, drainStep, type Entry, isObject } from "#events";
 
 /** The fields of a value from a journal; none if it is not an object. */
 export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => (isObject(value) ? { ...value } : {});
@@ -45,7 +45,7 @@ export interface LastDrain {
 }
 
 export function lastDrainIn(entries: readonly Entry[]): LastDrain {
-  const at = entries.findLastIndex((entry) => entry.is === "done" && (entry.step === "drain" || entry.step.endsWith(": drain")));
+  const at = entries.findLastIndex((entry) => entry.is === "done" && (entry.step === drainStep || entry.step.endsWith(`: ${drainStep}`)));
   const drain = entries[at];
   const stopped = drain?.is === "done" && isObject(drain.result) && Reflect.get(drain.result, "stopped");
   const verbsSince = entries.slice(at + 1).flatMap((entry) => (entry.is === "intent" ? entry.verb : []));
