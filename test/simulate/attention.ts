@@ -124,7 +124,8 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { hypervisors,
     question: ({ run }) => runs.some((one) => one.run === run && one.status === "asking"),
     parked: ({ run }) => runs.some((one) => one.run === run && one.status === "parked"),
     quarantine: ({ machines }) => machines.some((name) => ledger.get(name)?.quarantine !== undefined),
-    held: ({ machines }) => runs.some(({ key, status }) => machines.includes(key) && status !== "finished"),
+    held: ({ id, machines }) =>
+      runs.some(({ key, run, status }) => (id === `held/rollout/${run}` ? status === "waiting" : machines.includes(key) && status !== "finished")),
     off: ({ machines, what }) =>
       some(machines, mayBeOff) || observed.except("hung-or-off", what.includes("unresponsive or off") && some(machines, seemsOff)),
     cut: ({ machines }) => some(machines, mayBeOff),

@@ -241,3 +241,37 @@ tellEverywhere(
   },
   [["honest", "crash"]],
 );
+
+/** The pinned pod returns with each uncordon, and the storage gate never opens. */
+function holdStorageAfterDrain(world: FakeWorld): void {
+  const box = world.machine(machine);
+  const { cluster } = world.ports;
+  const { uncordon } = cluster;
+  Object.assign(box, { pods: [osd], volumes: [] });
+  Object.assign(world.storage, { hasGates: true, held: async () => ["an iSCSI session"] });
+  world.ports.history.lastDrain = async () => ({ stopped: ["default/Deployment/osd"], verbsSince: [] });
+  cluster.uncordon = async (...given) => {
+    const whose = await uncordon(...given);
+    if (whose === "ours") box.pods = [osd];
+    return whose;
+  };
+}
+
+tellEverywhere(
+  {
+    spec: powerOff,
+    where: "with pinned pods that restart for a storage gate",
+    data: { machine },
+    prepare: holdStorageAfterDrain,
+    meanwhile: agreeing,
+    verify({ world: { world } }, where) {
+      expect(world.machine(machine).pods, where).toEqual([]);
+      expect(world.machine(machine).did.uncordon, where).toBeGreaterThan(0);
+    },
+    ends: "off",
+    looks: 0,
+    off: 1,
+    on: 0,
+  },
+  [["honest", "crash"]],
+);
