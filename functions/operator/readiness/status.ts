@@ -189,5 +189,6 @@ function quietFailureText(surveyed: readonly Surveyed[], problems: readonly Atte
 
 function blockedText(surveyed: readonly Surveyed[]): string | undefined {
   const [fault] = groupsOf(surveyed.filter(({ facts, readiness }) => isFault(readiness) && !isUnderRepair(facts)));
-  return fault && `Automatic recovery of ${listed(fault.machines)} ${fault.state === "unknown" ? "cannot be verified" : "is blocked"}`;
+  const states: Readonly<Record<string, string>> = { unknown: "cannot be verified", ask: "needs approval" };
+  return fault && `Automatic recovery of ${listed(fault.machines)} ${states[fault.state] ?? "is blocked"}`;
 }
