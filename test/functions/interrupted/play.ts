@@ -13,6 +13,7 @@ import { createIncarnation, type Incarnation } from "#events/testing/incarnation
 import type { Ports } from "#functions/shared/define/define.ts";
 import { createFakeTime, createFakeWorld, type FakeClock, type FakeWorld, type FakeWorldOptions, line } from "#functions/testing/mod.ts";
 import { assemble } from "../assemble.ts";
+import { nameToConfirm } from "#events/runs/named-approval.ts";
 
 /** What a story may do before its order. */
 export interface Stage {
@@ -132,11 +133,12 @@ export async function play(story: Story, { freezes, hits = [], meanwhile, revise
       const rests = ({ behind, status, step }: RunSummary) =>
         status === "parked" || (isParked && (behind || /have ended|its end/.test(step ?? "")));
       calm = open.every(rests) ? calm + 1 : 0;
-      for (const { run, subject } of open.filter(({ status }) => status === "asking")) {
+      for (const { key, run, subject } of open.filter(({ status }) => status === "asking")) {
         const asked = waitsFor((await readJournal(store, subject)).entries);
         if (asked?.is !== "asked" || agreed.has(asked.nonce)) continue;
         agreed.add(asked.nonce);
-        await say("approval-decided", { run, step: asked.step, nonce: asked.nonce, digest: asked.digest, approve: !story.isRefused });
+        const { digest, nonce, step } = asked;
+        await say("approval-decided", { run, step, nonce, digest, approve: !story.isRefused, confirm: nameToConfirm(step, key) });
       }
     }
   };
