@@ -1,23 +1,4 @@
-import {
-  type Advice,
-  afterRefusal,
-  bucketCopy,
-  byHand,
-  type Command,
-  endingText,
-  followRefusals,
-  isAsleep,
-  type LedgerEntry,
-  lightsout,
-  listed,
-  type Problem,
-  type ProblemSource,
-  plural,
-  type RunOutcome,
-  type RunSummary,
-  type RuntimeContext,
-  type StoredEntry,
-} from "#events";
+import { type Advice, afterRefusal, bucketCopy, byHand, type Command, endingText, followRefusals, isAsleep, type LedgerEntry, lightsout, listed, type Problem, type ProblemSource, plural, type RunOutcome, type RunSummary, type RuntimeContext, type StoredEntry, dayMs, followEndings, outcomeOfRun } from "#events";
 import { healthRecord } from "../../shared/records/diagnosis.ts";
 import { upgradeObstacle } from "../../shared/rules/upgrade/upgrade-path.ts";
 import type { Difference } from "../rules/differences.ts";
@@ -55,6 +36,7 @@ const maxNamed = 20;
  */
 export function findDrift(survey: () => Promise<Survey | undefined>, runtime: RuntimeContext, ports: Surveying): ProblemSource {
   const readRefusals = followRefusals(runtime, refusalMs);
+  const readFailedApplies = followEndings(runtime, dayMs, isFailedApply);
   const readFailed = findFailedRollouts(runtime);
   return async () => {
     const found = await survey();
@@ -67,8 +49,9 @@ export function findDrift(survey: () => Promise<Survey | undefined>, runtime: Ru
     );
     const [unfit, refusals] = await Promise.all([unfitOf(found, runtime), readRefusals()]);
     const seen = await bucketCopy(runtime.picture, "seen");
-    // `config apply` can also correct an unhealthy machine, as long as its Talos answers.
-    const uncorrectable = new Set(unfit.values().filter((machine) => healthRecord.in(seen, machine)?.os?.talos !== "ours"));
+    // `config apply` can also correct an unhealthy machine, as long as its Talos answers and no such attempt has failed.
+    const tried = new Set((await readFailedApplies()).map(({ key }) => key));
+    const uncorrectable = new Set(unfit.values().filter((name) => tried.has(name) || healthRecord.in(seen, name)?.os?.talos !== "ours"));
     const unfitFor = ([first]: readonly Case[]): ReadonlySet<string> => (first?.difference.of === "configuration" ? uncorrectable : unfit);
     const drift = [...byCause].map(([subject, cases]) =>
       afterRefusal(problemOf(subject, cases as [Case, ...Case[]], found, unfitFor(cases)), lastRefusal(cases, refusals)),
@@ -78,6 +61,8 @@ export function findDrift(survey: () => Promise<Survey | undefined>, runtime: Ru
     return [...drift, ...failed.filter(({ subject }) => !named.has(subject))];
   };
 }
+
+const isFailedApply = (run: RunSummary): boolean => run.function === "config-apply" && outcomeOfRun(run)?.status === "failed";
 
 const mendedBy: Readonly<Record<Kind, readonly string[]>> = {
   talos: ["upgrade", "rollout"],

@@ -109,3 +109,13 @@ test.each([
   await site.pass(10);
   expect([site.box.did.apply, site.box.did.reboot, (await site.plan(one)).ask !== undefined]).toEqual([0, 0, stillAsks]);
 });
+
+test("after a failed correction, the advice for the drift starts with the machine's health", async () => {
+  const site = await startConfigSite();
+  await site.bootWith("badKubeletFlag: max-pod", "w-01");
+  site.declare(["badKubeletFlag: max-pod", "label: a"]);
+  expect(await site.end(await site.apply(one))).toMatchObject({ status: "failed" });
+  await site.pass(10);
+  const drift = (await site.rig.runtime.attention.all()).find(({ id }) => id === "drift/configuration");
+  expect(JSON.stringify(drift)).toContain("First make sure that w-01 is healthy");
+});
