@@ -72,7 +72,9 @@ async function reportOutcome(commands: readonly SuggestedCommand[], workplace: W
   const paused = (await createRuns(workplace.store).open()).find((one) => one.run === run);
   if (!paused) return;
   const word = await trueOutcome(workplace, paused);
-  await workplace.type({ is: "command", text: `lightsout resume ${run} ${word}`, action: { verb: "resume", target: run, args: [word] } });
+  const offered = commands.find(({ action }) => action?.verb === "resume" && action.args?.[0] === word);
+  const action = { verb: "resume", target: run, args: [word] };
+  await workplace.type(offered ?? { is: "command", text: `lightsout resume ${run} ${word}`, action });
 }
 
 /** Commands are alternatives, so the first that changes something is the last to be typed. Only a release prepares the next command. */
@@ -87,9 +89,10 @@ async function typeInOrder(commands: readonly SuggestedCommand[], { type }: Work
 /** Does the manual step, if there is one, and then follows the first two commands. */
 export async function follow(advice: readonly Suggestion[], workplace: Workplace): Promise<void> {
   const manual = manualStepOf(advice);
-  const commands = advice.filter((one) => one.is === "command").slice(0, 2);
+  const offered = advice.filter((one) => one.is === "command");
+  const commands = offered.slice(0, 2);
   if (!manual) return typeInOrder(commands, workplace);
-  if (manual.code === "check-outcome") return reportOutcome(commands, workplace);
+  if (manual.code === "check-outcome") return reportOutcome(offered, workplace);
   const isDone = manual.machine && (await manualWork[manual.code]?.(workplace.hardwareOf(manual.machine), workplace));
   if (isDone) await typeInOrder(commands, workplace);
 }
