@@ -18,6 +18,7 @@ import {
 import { assemble, guardsOf, type SiteOptions } from "./assemble.ts";
 import { type ControllerOptions, only, startControllers } from "./controllers.ts";
 import type { SlowDevices } from "./slow-devices.ts";
+import { hypervisorApproval } from "#events/runs/named-approval.ts";
 
 export { guardsOf };
 
@@ -135,7 +136,8 @@ export async function startRig(options: RigOptions): Promise<Rig> {
       const asked = (await rig.journal(run)).findLast((entry) => entry.is === "asked");
       if (asked?.is !== "asked") throw new Error(`run ${run} asks nothing`);
       const { step, nonce, digest } = asked;
-      await rig.say("approval-decided", { run, step, nonce, digest, approve }, { actor });
+      const named = step === hypervisorApproval && { confirm: (await find(run))?.key };
+      await rig.say("approval-decided", { run, step, nonce, digest, approve, ...named }, { actor });
     },
     pass: (minutes) => clock.sleep(minutes * 60_000),
     entries: () => runtime.attention.all(),
