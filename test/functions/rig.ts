@@ -1,6 +1,7 @@
 import { onTestFinished } from "vitest";
 import type { SiteWorker } from "#config/wire/site-worker.ts";
 import { createMemoryStore, type Entry, type FunctionSpec, type RunSummary, type RuntimeContext, readJournal, type Worker } from "#events";
+import { hypervisorApproval } from "#events/runs/named-approval.ts";
 import powerCycle from "#functions/power/power-cycle.ts";
 import powerOff from "#functions/power/power-off.ts";
 import powerOn from "#functions/power/power-on.ts";
@@ -18,7 +19,6 @@ import {
 import { assemble, guardsOf, type SiteOptions } from "./assemble.ts";
 import { type ControllerOptions, only, startControllers } from "./controllers.ts";
 import type { SlowDevices } from "./slow-devices.ts";
-import { hypervisorApproval } from "#events/runs/named-approval.ts";
 
 export { guardsOf };
 

@@ -125,7 +125,9 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { hypervisors,
     parked: ({ run }) => runs.some((one) => one.run === run && one.status === "parked"),
     quarantine: ({ machines }) => machines.some((name) => ledger.get(name)?.quarantine !== undefined),
     held: ({ id, machines }) =>
-      runs.some(({ key, run, status }) => (id === `held/rollout/${run}` ? status === "waiting" : machines.includes(key) && status !== "finished")),
+      runs.some(({ key, run, status }) =>
+        id === `held/rollout/${run}` ? status === "waiting" : machines.includes(key) && status !== "finished",
+      ),
     off: ({ machines, what }) =>
       some(machines, mayBeOff) || observed.except("hung-or-off", what.includes("unresponsive or off") && some(machines, seemsOff)),
     cut: ({ machines }) => some(machines, mayBeOff),

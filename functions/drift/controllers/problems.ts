@@ -1,4 +1,26 @@
-import { type Advice, afterRefusal, bucketCopy, byHand, type Command, endingText, followRefusals, isAsleep, type LedgerEntry, lightsout, listed, type Problem, type ProblemSource, plural, type RunOutcome, type RunSummary, type RuntimeContext, type StoredEntry, dayMs, followEndings, outcomeOfRun } from "#events";
+import {
+  type Advice,
+  afterRefusal,
+  bucketCopy,
+  byHand,
+  type Command,
+  dayMs,
+  endingText,
+  followEndings,
+  followRefusals,
+  isAsleep,
+  type LedgerEntry,
+  lightsout,
+  listed,
+  outcomeOfRun,
+  type Problem,
+  type ProblemSource,
+  plural,
+  type RunOutcome,
+  type RunSummary,
+  type RuntimeContext,
+  type StoredEntry,
+} from "#events";
 import { healthRecord } from "../../shared/records/diagnosis.ts";
 import { upgradeObstacle } from "../../shared/rules/upgrade/upgrade-path.ts";
 import type { Difference } from "../rules/differences.ts";

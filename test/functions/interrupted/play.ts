@@ -9,11 +9,11 @@ import {
   type Worker,
   waitsFor,
 } from "#events";
+import { nameToConfirm } from "#events/runs/named-approval.ts";
 import { createIncarnation, type Incarnation } from "#events/testing/incarnation.ts";
 import type { Ports } from "#functions/shared/define/define.ts";
 import { createFakeTime, createFakeWorld, type FakeClock, type FakeWorld, type FakeWorldOptions, line } from "#functions/testing/mod.ts";
 import { assemble } from "../assemble.ts";
-import { nameToConfirm } from "#events/runs/named-approval.ts";
 
 /** What a story may do before its order. */
 export interface Stage {

@@ -12,6 +12,7 @@ const stuck = { left: ["a/b (stays)"], pods: ["a/b"], irreplaceable: [], down: [
 const usualResults = {
   "find its Node": machine,
   drain: { left: [] },
+  "List the stopped pinned pods": { stopped: ["a/Deployment/b"], causes: [] },
   "which outlets to switch off": ["A", "B"],
   "which outlets to switch back on": ["A"],
   "which of them only seem off": ["A"],
@@ -66,7 +67,7 @@ test.for([
       "what is still attached after the answer": "a volume",
       "check that it can leave etcd": true,
     },
-    reaches: ["go on with this storage", "leave etcd", "wipe its system disk"],
+    reaches: ["go on with this storage", "go on with this storage, for the wait: cordon", "leave etcd", "wipe its system disk"],
   },
   {
     path: "a shutdown before the outlets are turned off",
