@@ -39,14 +39,15 @@ test("a control plane that responds but has lost its disk is offered a repair in
 
 test("a worker whose recovery will do nothing is offered a repair without the usual five minutes", () =>
   withRig({}, async (rig) => {
+    const olderMessages = rig.phones.all.length;
     rig.box.pods.push(database);
     rig.box.sickness.begin("dead-kubelet", { curedBy: "power-cycle" });
     await rig.clock.sleep(1.5 * minutes);
-    expect(rig.phones.all, "a kubelet may only be restarting").toEqual([]);
+    expect(rig.phones.all.slice(olderMessages), "a kubelet may only be restarting").toEqual([]);
     await rig.clock.sleep(2 * minutes);
     expect(newest(rig)?.advice?.[0]).toMatchObject({ action: { verb: "repair", target: "w-01" } });
     await rig.clock.sleep(4 * minutes);
-    expect(rig.phones.all).toHaveLength(1);
+    expect(rig.phones.all).toHaveLength(olderMessages + 1);
   }));
 
 test.for([
