@@ -112,8 +112,11 @@ test.each([
 
 test("after a failed correction, the advice for the drift starts with the machine's health", async () => {
   const site = await startConfigSite();
-  await site.bootWith("badKubeletFlag: max-pod", "w-01");
-  site.declare(["badKubeletFlag: max-pod", "label: a"]);
+  site.declare(["label: a"], ["w-01"]);
+  await site.end(await site.rig.say("drift-check-requested", {}));
+  await site.pass(5);
+  site.box.sickness.begin("dead-kubelet", { curedBy: "hands" });
+  await site.pass(8);
   expect(await site.end(await site.apply(one))).toMatchObject({ status: "failed" });
   await site.pass(10);
   const drift = (await site.rig.runtime.attention.all()).find(({ id }) => id === "drift/configuration");
