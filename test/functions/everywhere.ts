@@ -8,6 +8,7 @@ import {
   type FunctionSpec,
   type Worker,
 } from "#events";
+import { hypervisorApproval } from "#events/runs/named-approval.ts";
 import { createIncidents } from "#events/state/incidents.ts";
 import { createLedger } from "#events/state/ledger.ts";
 import type { FailoverEvidence } from "#functions/shared/fleet/loss-evidence.ts";
@@ -137,7 +138,7 @@ function startingAt(first: RegExp, isChosen: (point: Point) => boolean): (point:
 }
 
 /** A person who agrees to whatever the run asks. */
-export async function agreeing({ runtime: { bus } }: Worker, run: string, clock: Clock): Promise<void> {
+export async function agreeing({ runs, runtime: { bus } }: Worker, run: string, clock: Clock): Promise<void> {
   const agreed = new Set<string>();
   for (let after = 0; ; await clock.sleep(10_000)) {
     for (const { event, position } of await bus.since(approvalRequested, run, after)) {
@@ -145,7 +146,12 @@ export async function agreeing({ runtime: { bus } }: Worker, run: string, clock:
       const { step, nonce, digest } = event.data;
       if (agreed.has(nonce)) continue;
       agreed.add(nonce);
-      await bus.publish(approvalDecided, { run, step, nonce, digest, approve: true }, { id: nonce, source: "test", actor: "alice" });
+      const named = step === hypervisorApproval && { confirm: (await runs.get(run))?.key };
+      await bus.publish(
+        approvalDecided,
+        { run, step, nonce, digest, approve: true, ...named },
+        { id: nonce, source: "test", actor: "alice" },
+      );
     }
   }
 }
